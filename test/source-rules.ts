@@ -124,6 +124,7 @@ const PURE_FILES = [
   /^src\/features\/backup\/(backup-(manifest|source)|archive\/archive-chain)\.ts$/,
   /^src\/features\/lost-writes\/(describe-losses|failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,
+  /^src\/base\/(age-keys|path-spelling|private-keys|user-text)\.ts$/,
   /^src\/base\/(free-memory|future-timestamp|node-options|paths|remedy(-schema)?|shell-quote|time-window|typo-suggestions|units|untrusted-names)\.ts$/,
   /^src\/runtimes\/(interface\/node-records|hosts\/cluster-state)\.ts$/,
   /^src\/runtimes\/shared\/node-config\/(access-settings|address-rewrite|auth-config|working-config)\.ts$/,

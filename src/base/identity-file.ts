@@ -1,5 +1,6 @@
 import { isValidAgeKey } from "./age-keys.ts";
-import { readUserText, UserTextError } from "./user-text.ts";
+import { readUserText } from "./user-files.ts";
+import { UserTextError } from "./user-text.ts";
 
 /**
  * Reads the identities in a file that `age-keygen` has written, and ignores its other lines.

@@ -11,6 +11,7 @@ import type {
   WorkstationHandler,
 } from "../terminal/command.ts";
 import type { CliOptions } from "../terminal/options.ts";
+import { assertPathArgumentsLiteral } from "./literal-paths.ts";
 
 /** The route of each runtime in the command table, or null if its commands always run where they are started. */
 const ROUTE_NAMES: Record<RuntimeKind, RemoteRuntimeKind | null> = {
@@ -38,6 +39,7 @@ export async function runRoutedCommand(
     hosts: selectRoute(spec, options, "hosts"),
     kubernetes: selectRoute(spec, options, "kubernetes"),
   };
+  assertPathArgumentsLiteral(spec.usage.split(" ")[0] ?? "", invocation);
   await assertAllowedInPod(routes.kubernetes);
   const runHere = async () => (await spec.load())(invocation);
   const isSameEverywhere = Object.values(routes).every(({ kind }) => kind === "workstation");

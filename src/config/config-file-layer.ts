@@ -9,7 +9,7 @@ import {
 import type { ConfigProblemCollector } from "./config-problems.ts";
 import { splitArguments } from "./conf-parser.ts";
 import { readIncludedDirectives, type IncludeDirectiveContext } from "./included-files.ts";
-import { toRedisSpelling } from "./directive-spellings.ts";
+import { toRedisSpelling, findDirectivePathProblem } from "./directive-spellings.ts";
 
 type RawScalar = string | number | boolean;
 type RawValue = RawScalar | RawScalar[];
@@ -39,7 +39,10 @@ export function readDirectiveLayer(
       continue;
     }
     const entry = readDirective(file, { name, path }, value, problems);
-    if (entry !== null) layer.set(name, entry);
+    if (entry === null) continue;
+    const pathProblem = findDirectivePathProblem(name, entry.lines);
+    if (pathProblem === null) layer.set(name, entry);
+    else problems.error(path, pathProblem.message, { hint: pathProblem.hint });
   }
   const include = layer.get("include");
   layer.delete("include");

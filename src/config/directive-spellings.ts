@@ -1,4 +1,5 @@
 import { formatSize, parseSize } from "../base/units.ts";
+import { findPathProblem, type PathProblem } from "../base/path-spelling.ts";
 import { getDirectiveValueFormat, type ConfFileKind } from "./directives.ts";
 import { OFF_PATTERN, SWITCH_PATTERN } from "./value-schemas.ts";
 
@@ -26,4 +27,19 @@ export function toRedisSpelling(file: ConfFileKind, name: string, value: string)
   const canBeSwitch = getDirectiveValueFormat(file, name) === "word" && !TEXT_DIRECTIVE.test(name);
   if (!canBeSwitch || !SWITCH_PATTERN.test(value) || /^(?:yes|no)$/i.test(value)) return value;
   return OFF_PATTERN.test(value) ? "no" : "yes";
+}
+
+/** The directives whose first argument is a path, which Redis does not expand either. */
+const PATH_DIRECTIVE =
+  /^(?:aclfile|loadmodule|unixsocket|tls-.+-(?:file|dir)|(?:notification|client-reconfig)-script)$/;
+
+/** Returns the problem with a path in a directive's lines, or null if it has none. */
+export function findDirectivePathProblem(name: string, lines: readonly string[][]): PathProblem | null {
+  const paths =
+    name === "include"
+      ? lines.flat()
+      : PATH_DIRECTIVE.test(name)
+        ? lines.flatMap((args) => args[0] ?? [])
+        : [];
+  return paths.flatMap((path) => findPathProblem(path) ?? [])[0] ?? null;
 }

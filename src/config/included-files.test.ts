@@ -98,3 +98,10 @@ it("leaves unreadable files for the server to include, and rejects circular incl
     expect.stringContaining("includes itself"),
   ]);
 });
+
+it.each(["include", "aclfile"])("names the line of an included %s whose path starts with ~", (name) => {
+  writeConf("home.conf", `hz 20\n${name} ~/more.conf\n`);
+  expect(listProblems("redis: { config: { include: home.conf } }")).toEqual([
+    expect.stringContaining(`DIR/home.conf:2 ${name} starts with ~`),
+  ]);
+});

@@ -16,6 +16,7 @@ import {
 } from "./reserved-directives.ts";
 import type { ConfigProblemCollector } from "./config-problems.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
+import { findDirectivePathProblem } from "./directive-spellings.ts";
 
 /**
  * Reads the files named by `include` directives into the topology.
@@ -60,7 +61,10 @@ export function readIncludedDirectives(
       ignored.push(`${name} (${line.location})`);
       continue;
     }
-    const rejection = validateDirectiveName(context.file, name) ?? validateDirectiveValue(name, [args]);
+    const rejection =
+      validateDirectiveName(context.file, name) ??
+      validateDirectiveValue(name, [args]) ??
+      findDirectivePathProblem(name, [args]);
     if (rejection === null) layer.set(name, addLine(layer.get(name), name, args, line.location, context));
     else
       context.problems.error(context.origin.key, `${line.location} ${name} ${rejection.message}`, {
@@ -99,8 +103,9 @@ function readIncludedLines(
     // No other operation needs the file.
     return [{ name: "include", args: [file], location: ancestors.at(-1) ?? file }];
   }
+  // An `include` with a misspelled path stays a line, which the caller reports.
   return lines.flatMap(({ name, args, line }) =>
-    name === "include"
+    name === "include" && findDirectivePathProblem(name, [args]) === null
       ? args.flatMap((nestedPath) =>
           readIncludedLines(path.resolve(path.dirname(file), nestedPath), context, [...ancestors, file]),
         )

@@ -1,6 +1,8 @@
 import path from "node:path";
 import type { ConfigProblemCollector } from "./config-problems.ts";
 import { parseDuration, parseSize } from "../base/units.ts";
+import { findPathProblem } from "../base/path-spelling.ts";
+import { advise, setting, type Advice } from "../base/remedy.ts";
 
 /** The origin of a setting's effective value, shown by `vedette config show`. */
 export type SettingOrigin =
@@ -17,6 +19,8 @@ export interface FileOrigin {
   column: number;
   included?: string;
 }
+
+const DATA_DIRECTORY_KEYS = /^(?:stateDir|backup\.dir|redis\..*dataDir)$/;
 
 /** Resolves each setting from the configuration file, a preset or its default, and records the origin. */
 export class ConfigValueResolver {
@@ -76,9 +80,20 @@ export class ConfigValueResolver {
 
   /** Resolves a path to an absolute one, relative to the configuration file's directory. */
   resolvePath(key: string, value: string | undefined, fallback: string): string {
-    if (value !== undefined && !path.isAbsolute(value) && this.#absolutePaths?.keys.test(key) === true)
-      this.problems.error(key, `must be absolute, because ${this.#absolutePaths.reason}`, { found: value });
+    if (value !== undefined) this.#checkPath(key, value);
     return path.resolve(this.baseDir, this.resolve(key, value, fallback));
+  }
+
+  #checkPath(key: string, value: string): void {
+    const remote = this.#absolutePaths?.keys.test(key) === true ? this.#absolutePaths : null;
+    const problem = findPathProblem(value, { urlHint: getUrlHint(key) });
+    // Without this note, the corrected path would hide existing data or backups.
+    const note = DATA_DIRECTORY_KEYS.test(key)
+      ? ". If a directory with the literal name exists, first move its contents"
+      : "";
+    if (problem !== null) this.problems.error(key, problem.message, { hint: advise`${problem.hint}${note}` });
+    else if (remote !== null && !path.isAbsolute(value))
+      this.problems.error(key, `must be absolute, because ${remote.reason}`, { found: value });
   }
 
   resolveOptionalPath(key: string, value: string | undefined): string | null {
@@ -99,4 +114,12 @@ export class ConfigValueResolver {
     const origin = this.origins.get(key);
     return origin?.from === "file" ? origin : { from: "derived", reason };
   }
+}
+
+function getUrlHint(key: string): Advice | undefined {
+  if (key === "backup.dir")
+    return advise`for a bucket, set ${setting("backup.s3.url", "s3://BUCKET/FOLDER")} instead; otherwise give the path of a mounted directory`;
+  return /(?:webhook|heartbeat|url)_?file$/i.test(key)
+    ? "save the URL in a file, and give that file's path"
+    : undefined;
 }

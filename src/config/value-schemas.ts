@@ -111,8 +111,9 @@ export function sizeSchema() {
 /** Returns a schema for a non-empty path without control characters. */
 export function pathSchema(description: string) {
   const message = zodRequirementError(`be the path of ${description}`);
+  const forNull = `${message.error}; YAML reads ~ as no value, so write a home directory as an absolute path`;
   return z
-    .string(message)
+    .string({ error: ({ input }) => (input === null ? forNull : message.error) })
     .min(1, message)
     .regex(/^\P{Cc}*$/u, message);
 }

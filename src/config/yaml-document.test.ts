@@ -31,6 +31,7 @@ describe("age keys in the file", () => {
     "backup: { recipients: [KEY] }",
     "backup: { recipients: KEY }",
     "backup: { recipients: { KEY } }",
+    "backup: { identityFile: KEY }",
     "backup: { KEY }",
     "backup: { KEY, KEY }",
     "backup:\n  recipients: |KEY",

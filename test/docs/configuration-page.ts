@@ -28,7 +28,7 @@ A dot in a key stands for nesting: \`redis.port\` is \`port\` under \`redis\`. A
 | Duration | \`500ms\`, \`5s\`, \`1.5h\`, \`1h30m\`, \`7 days\`, \`2w\` | A unit is required. Months and years are refused, and so is \`M\`. Options such as \`--wait\` take the same values. |
 | Size | \`1024\`, \`512kb\`, \`1.5 GB\`, \`2Gi\` | As in Redis, \`gb\` is 1024³ bytes and \`g\` is 1000³, in any case. \`Gi\` and \`GiB\` equal \`gb\`. |
 | Switch, boolean | \`on\`, \`Yes\`, \`true\`; \`off\`, \`No\`, \`false\` | The three pairs are interchangeable. |
-| Path | \`backups\`, \`/srv/redis\` | A relative path starts at the directory of the file. |
+| Path | \`backups\`, \`/srv/redis\` | A relative path starts at the directory of the file. URLs, \`~\` and variables such as \`$HOME\` are refused, also in options. For a bucket, set \`backup.s3.url\`. |
 
 The sizes and switches of Redis's own directives under \`config\` take these forms too. An included file has the syntax of Redis.
 See the [limits](limits.md#input-files) for the encoding and size of files.`;

@@ -20,6 +20,7 @@ import { zodRequirementError, stringSchema, booleanSchema } from "../value-schem
 import { tryOrNull } from "../../base/errors.ts";
 import { isValidAgeKey } from "../../base/age-keys.ts";
 import { hasPrivateKey } from "../../base/private-keys.ts";
+import { VARIABLE_PATTERN } from "../../base/path-spelling.ts";
 
 export const BACKUP_COMPRESSIONS = ["gzip", "none"] as const;
 export type BackupCompression = (typeof BACKUP_COMPRESSIONS)[number];
@@ -103,6 +104,10 @@ const s3Key: ConfigKey<S3Settings | null> = {
   read(written, path, values) {
     if (written == null) return null;
     const { url, endpoint, region, pathStyle } = s3Section.read(written, path, values);
+    if (VARIABLE_PATTERN.test(url))
+      values.problems.error(`${path}.url`, "contains a variable, which Vedette does not expand", {
+        hint: "write the folder's name",
+      });
     const location = parseS3Url(url);
     return location && { ...location, endpoint, region, pathStyle: pathStyle ?? endpoint !== null };
   },

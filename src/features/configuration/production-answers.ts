@@ -1,5 +1,6 @@
 import { dirname, isAbsolute, relative, resolve } from "node:path";
 import { UsageError } from "../../base/errors.ts";
+import { findPathProblem } from "../../base/path-spelling.ts";
 import { TopologyError, type ConfigProblem } from "../../config/config-problems.ts";
 import { renderProductionConfig, type ProductionSettings } from "../../config/config-template.ts";
 import { parseTopology } from "../../config/load-topology.ts";
@@ -122,7 +123,7 @@ async function checkAnswers(
     if (!(error instanceof TopologyError)) throw error;
     problems.push(...error.problems);
   }
-  if (answers.webhookFile !== undefined) {
+  if (answers.webhookFile !== undefined && findPathProblem(answers.webhookFile) === null) {
     const problem = await checkSecretFile(
       "monitoring.alertmanager.webhookFile",
       resolve(answers.webhookFile),

@@ -1,9 +1,9 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generateHybridIdentity, generateIdentity } from "age-encryption";
-import { afterAll, describe, expect, it, vi } from "vitest";
+import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { createSilentIo } from "../../../test/support/cli.ts";
 import { createCertificateAuthority, issueCertificate } from "../../certificates/certificate-authority.ts";
 import { loadTopology } from "../../config/load-topology.ts";
@@ -11,12 +11,15 @@ import { readPassword } from "../../runtimes/control-plane/secrets/password-sour
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { runValidateCommand } from "./validate-command.ts";
 
-vi.mock("./dry-run/config-dry-run.ts", () => ({ runConfigDryRun: async () => [] }));
-
 type Files = Record<string, string | Buffer>;
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-user-files-"));
 afterAll(() => rmSync(dir, { recursive: true }));
+
+// Without Redis on PATH, `validate` starts no server.
+for (const name of ["sh", "cat"]) symlinkSync(`/bin/${name}`, join(dir, name));
+beforeEach(() => void vi.stubEnv("PATH", dir));
+afterEach(() => vi.unstubAllEnvs());
 
 /** Writes the files and a configuration, and returns the path of the configuration. */
 function writeProject(yaml: string, files: Files): string {
@@ -63,6 +66,16 @@ it.each([
   expect(await validate(yaml, { secret: url })).toBe("");
   expect(await validate(yaml, { secret: `\uFEFF${url}` })).toContain("byte order mark");
   expect(await validate(yaml, { secret: toUtf16(url) })).toContain("UTF-16");
+});
+
+it("reports only the refusal for a secret key in place of its file", async () => {
+  const key = await generateIdentity();
+  const output = await validate(
+    `security: { tls: on, certificates: { ca: ~/ca, cert: ~/cert, key: ${key} } }`,
+    {},
+  );
+  expect(output.match(/security\.certificates\./g)).toHaveLength(3);
+  expect(output).not.toContain(key.slice(16, 26));
 });
 
 describe("an identity file", () => {

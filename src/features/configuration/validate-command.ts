@@ -62,7 +62,10 @@ async function validateConfig(
   const dryRunProblems = resolved === null ? [] : await dryRunConfig(resolved);
   if (resolved !== null && errors.length === 0 && dryRunProblems.every(({ level }) => level === "info"))
     return { ...resolved, advice: [...resolved.advice, ...dryRunProblems] };
-  return { problems: sortProblemsByPosition([...errors, ...dryRunProblems]) };
+  // A refused path also names a missing file, and may be a misplaced secret.
+  const refusedKeys = new Set(errors.flatMap(({ key }) => key ?? []));
+  const others = dryRunProblems.filter(({ key }) => key === null || !refusedKeys.has(key));
+  return { problems: sortProblemsByPosition([...errors, ...others]) };
 }
 
 function printValidConfig(io: Io, { topology, advice }: ResolvedTopology): void {

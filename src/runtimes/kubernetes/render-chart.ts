@@ -4,7 +4,7 @@ import { parseAllDocuments } from "yaml";
 import { getErrorCode, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, setting, shell } from "../../base/remedy.ts";
 import { VERSION } from "../../base/version.ts";
-import { readUserText } from "../../base/user-text.ts";
+import { readUserText } from "../../base/user-files.ts";
 import type { Topology } from "../../config/topology.ts";
 import { buildChartValues } from "../../render/kubernetes/chart-values.ts";
 import type { KubernetesObject } from "../../render/kubernetes/object-helpers.ts";

@@ -1,6 +1,7 @@
 import type { Advice } from "../../../base/remedy.ts";
 import { readIdentityFile } from "../../../base/identity-file.ts";
-import { readSharedUserText, UserTextError } from "../../../base/user-text.ts";
+import { readSharedUserText } from "../../../base/user-files.ts";
+import { UserTextError } from "../../../base/user-text.ts";
 import type { Topology } from "../../../config/topology.ts";
 
 export interface KeyFileProblem {

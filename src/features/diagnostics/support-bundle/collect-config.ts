@@ -15,7 +15,7 @@ import {
   type SupportBundleFile,
 } from "./bundle-file.ts";
 import { REDACTED } from "./redact.ts";
-import { readUserText } from "../../../base/user-text.ts";
+import { readUserText } from "../../../base/user-files.ts";
 
 /** Collects the configuration file for the support bundle, without comments and secrets. */
 export async function collectTopologyFile({ file }: Topology): Promise<CollectedBundleFiles> {

@@ -3,7 +3,8 @@ import { accessSync, constants, existsSync, readFileSync, rmSync } from "node:fs
 import { join } from "node:path";
 import { tryOrNull, VedetteError } from "../../../base/errors.ts";
 import { advise, setting, vedette } from "../../../base/remedy.ts";
-import { readSharedUserText, readUserText, UserTextError } from "../../../base/user-text.ts";
+import { readSharedUserText, readUserText } from "../../../base/user-files.ts";
+import { UserTextError } from "../../../base/user-text.ts";
 import type { NodeId, Topology } from "../../../config/topology.ts";
 import type { GrafanaSettings } from "../../../config/settings/monitoring-settings.ts";
 import { replaceFile } from "../../../state/state-files.ts";

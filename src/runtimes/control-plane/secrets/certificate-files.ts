@@ -6,7 +6,8 @@ import { describeError, VedetteError, UsageError } from "../../../base/errors.ts
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, setting, vedette } from "../../../base/remedy.ts";
 import { DAY_MS } from "../../../base/units.ts";
-import { readUserBytes, UserTextError } from "../../../base/user-text.ts";
+import { readUserBytes } from "../../../base/user-files.ts";
+import { UserTextError } from "../../../base/user-text.ts";
 import {
   describeCertificateChain,
   parseCertificates,

@@ -3,12 +3,8 @@ import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { getErrorCode, UsageError } from "../../../base/errors.ts";
 import { advise, shell } from "../../../base/remedy.ts";
-import {
-  assertNoByteOrderMark,
-  decodeUserText,
-  readSharedUserText,
-  UserTextError,
-} from "../../../base/user-text.ts";
+import { readSharedUserText } from "../../../base/user-files.ts";
+import { assertNoByteOrderMark, decodeUserText, UserTextError } from "../../../base/user-text.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { SecretSource } from "../../../config/settings/security-settings.ts";
 import { readText, replaceFile } from "../../../state/state-files.ts";
