@@ -13,6 +13,7 @@ import {
   reloadAuxService,
   startAuxService,
 } from "./actions/aux-service-steps.ts";
+import { forgetStoppedFiles } from "./actions/forget-stopped-files.ts";
 import {
   setNodeConfig,
   setSentinelOption,
@@ -82,6 +83,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "reset-role": async (ctx, step) => ctx.runtime.config.resetRole(step.node, null),
   start: async (ctx, step) => {
     const { pid, alreadyRunning } = await ctx.runtime.control.start(step.node, { force: step.force });
+    await forgetStoppedFiles(ctx, step.node);
     if (pid === null) ctx.report(`${step.node} started but has already exited`);
     else if (!alreadyRunning) ctx.report(`${step.node} started (pid ${pid})`);
     else {
@@ -139,14 +141,24 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     ctx.report(
       `moved the previous data of ${step.node} to ${await ctx.runtime.data.setAside(step.node, step.stamp)}`,
     );
+    await forgetStoppedFiles(ctx, step.node);
   },
   "link-aside": async (ctx, step) => {
     const path = await ctx.runtime.data.linkAside(step.node, step.stamp);
     if (path !== null) ctx.report(`kept the current data of ${step.node} in ${path}`);
   },
-  "restore-aside": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp),
-  "delete-data": async (ctx, step) => ctx.runtime.data.deleteCurrent(step.node),
-  "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),
+  "restore-aside": async (ctx, step) => {
+    await ctx.runtime.data.restoreAside(step.node, step.stamp);
+    await forgetStoppedFiles(ctx, step.node);
+  },
+  "delete-data": async (ctx, step) => {
+    await ctx.runtime.data.deleteCurrent(step.node);
+    await forgetStoppedFiles(ctx, step.node);
+  },
+  "install-data": async (ctx, step) => {
+    await ctx.runtime.data.install(step.node, step.files);
+    await forgetStoppedFiles(ctx, step.node);
+  },
   "set-initial-master": async ({ topology, runtime, clock }, { node, initialMaster }) => {
     const master = findNodeByAddress(topology, initialMaster.master.host, initialMaster.master.port);
     await recordAssignedEpoch(runtime.store, initialMaster.epoch, master?.id ?? null, clock.now());

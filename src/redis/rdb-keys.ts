@@ -41,6 +41,19 @@ export function isEmptyRdb(data: Buffer): boolean {
   return data[position] === OPCODE.eof;
 }
 
+/** Returns the auxiliary fields of an RDB, such as `repl-id` (rdbSaveInfoAuxFields). `data` is the start of the file. */
+export function readRdbAuxFields(data: Buffer): Map<string, string> {
+  const fields = new Map<string, string>();
+  for (let position = FORMAT_BYTES; data[position] === OPCODE.aux;) {
+    const name = decodeRdbString(data, position + 1);
+    const value = name && decodeRdbString(data, name.end);
+    if (name === null || value === null) break;
+    fields.set(name.value.toString("latin1"), value.value.toString("latin1"));
+    position = value.end;
+  }
+  return fields;
+}
+
 /** Decodes a length of 6 or 14 bits. */
 function decodeLength(data: Buffer, start: number): { length: number; end: number } | null {
   const [first = 0xff, second = 0] = data.subarray(start, start + 2);

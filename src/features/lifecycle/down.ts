@@ -8,6 +8,8 @@ import {
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { describeRetainedData, planDown, assertDataFilesExist } from "./plan-down.ts";
+import { recordStoppedFiles } from "./stopped-files.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
@@ -77,6 +79,10 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
  * listens on the configured addresses.
  */
 export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]> {
+  return (await prepareDown(ctx, force)).steps;
+}
+
+async function prepareDown(ctx: Context, force: boolean): Promise<{ steps: Step[]; snapshot: Snapshot }> {
   await assertHostsAvailable(ctx, `stopping cluster ${ctx.topology.name}`);
   const snapshot = await observeBeforeStop(ctx);
   assertStopTargetsManagedNodes(ctx, snapshot);
@@ -88,14 +94,16 @@ export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]
       .filter((id) => !snapshot.excludedNodes?.has(id));
     await assertStopKeepsData(ctx, snapshot, stopping);
   }
-  return planDown(ctx.topology, snapshot, await ctx.runtime.control.listOrphanedNodes(), force);
+  const steps = planDown(ctx.topology, snapshot, await ctx.runtime.control.listOrphanedNodes(), force);
+  return { steps, snapshot };
 }
 
 /** Stops all processes in an order that preserves all data, and returns the executed steps. */
 export async function bringClusterDown(ctx: Context, force: boolean): Promise<Step[]> {
   return withLease(ctx, "down", "stop", async (lease) => {
-    const steps = await getDownSteps(ctx, force);
+    const { steps, snapshot } = await prepareDown(ctx, force);
     await runSteps(ctx, "down", lease, steps);
+    if (!force) await recordStoppedFiles(ctx, snapshot);
     return steps;
   });
 }

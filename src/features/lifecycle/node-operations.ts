@@ -21,6 +21,7 @@ import { planPreserveOtherNodesData, planNodeStart } from "./plan-up.ts";
 import { assertDataFilesExist, planSaveBeforeStop } from "./plan-down.ts";
 import { isActingMaster, listStartupImpacts, listStopImpacts } from "./lifecycle-impacts.ts";
 import { assertDataDirsPresent } from "./start-preconditions.ts";
+import { assertFilesMatchLastStop } from "./stopped-files.ts";
 import { assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
@@ -192,6 +193,7 @@ async function assertNodeCanStart(ctx: Context, id: NodeId, isForced = false): P
   if (process?.state === "stopped") await assertNoResourceConflicts(ctx, [id]);
   await assertServerCanLoadData(ctx, { records, processes }, [id]);
   if (!isForced) assertDataDirsPresent(ctx.topology, { records, processes }, [id]);
+  if (!isForced) await assertFilesMatchLastStop(ctx, { records, processes }, [id]);
 }
 
 async function planNodeStop(

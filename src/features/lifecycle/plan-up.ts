@@ -23,6 +23,8 @@ export interface UpPlanInputs {
   /** Whether the topology enables the supervisor. If false, the plan does not start it. */
   supervisor: boolean;
   force: NodeId | null;
+  /** The master, if another node may be forced because its files are not those of the last `down`. */
+  masterWithReplacedFiles?: NodeId | null;
   /** The current time (Unix ms), used to name preserved data. */
   now: number;
   /** Nodes that are still running but have been removed from the topology. */
@@ -147,17 +149,23 @@ export function planNodeStart(
 
 /**
  * Plans preserving the data of all nodes except a forced master. They will resync from it, so a wrong choice
- * would otherwise destroy the only good data.
+ * would otherwise destroy the only good data. A master with replaced files gives them up, or it would start with them, and
+ * the forced node would resync from it before its promotion.
  */
 export function planPreserveOtherNodesData({
   force,
   records,
   now,
-}: Pick<UpPlanInputs, "force" | "records" | "now">): Step[] {
+  masterWithReplacedFiles,
+}: Pick<UpPlanInputs, "force" | "records" | "now" | "masterWithReplacedFiles">): Step[] {
   if (force === null) return [];
   return records.redis
     .filter(({ node, hasData }) => node !== force && hasData)
-    .map(({ node }) => ({ do: "link-aside", node, stamp: now }));
+    .map(({ node }) => ({
+      do: node === masterWithReplacedFiles ? "set-aside" : "link-aside",
+      node,
+      stamp: now,
+    }));
 }
 
 /**

@@ -26,6 +26,7 @@ import {
 } from "./eviction-check.ts";
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
 import { assertDataDirsPresent } from "./start-preconditions.ts";
+import { assertFilesMatchLastStop, findMasterWithReplacedFiles } from "./stopped-files.ts";
 import { reportOutdatedScripts } from "./outdated-scripts.ts";
 import { checkReplicasCanResync } from "./resync-check.ts";
 import { planUp } from "./plan-up.ts";
@@ -94,7 +95,10 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   await assertServerCanLoadData(ctx, { records, processes }, stopped);
   const notServing = processes.filter(({ state }) => state !== "running").map(({ node }) => node);
   if (options.force === null) assertDataDirsPresent(topology, { records, processes }, notServing);
+  if (options.force === null) await assertFilesMatchLastStop(ctx, { records, processes }, stopped);
   return planUp(topology, {
+    masterWithReplacedFiles:
+      options.force === null ? null : await findMasterWithReplacedFiles(ctx, { records, processes }),
     processes,
     auxServices,
     auxServiceChanges: auxServiceChanges.filter(({ id, blockedReason }) => {

@@ -1,5 +1,6 @@
 import type { Address } from "../../cluster/snapshot.ts";
 import { detectOnDiskDataFormat, type OnDiskDataFormat } from "../shared/node-data/data-format.ts";
+import { findLastDataFile, type LastDataFile } from "../shared/node-data/last-data-file.ts";
 import {
   findDataOrphaningSettingChange,
   parsePersistenceMode,
@@ -33,6 +34,8 @@ export interface RedisOnDiskState {
   orphanedData: DataOrphaningSettingChange | null;
   /** The format of the node's data, or null if it has none. */
   format: OnDiskDataFormat | null;
+  /** Absent if the node has no such file, or if a changed setting leads away from its data. */
+  lastFile?: LastDataFile;
   /**
    * The ID of the data set in the node's directory, which changes after a wipe. Null before the first start.
    */
@@ -89,13 +92,18 @@ export function buildRedisOnDiskState(
   { conf, nextConf, startRecord, dataId, ...probes }: RedisNodeFileContents,
 ): RedisOnDiskState {
   const replicaOf = conf === null ? null : parseReplicaOf(conf);
+  const orphanedData =
+    conf === null || nextConf === null ? null : findDataOrphaningSettingChange(conf, nextConf, probes);
+  const isOrphaned = orphanedData?.hasData === true && orphanedData.setting !== "appendonly";
+  const lastFile =
+    conf === null || nextConf === null || isOrphaned ? null : findLastDataFile(conf, nextConf, probes);
   return {
     node: node.id,
     hasConfig: conf !== null,
     replicaOf,
     hasData: listDataFileNames(node, conf).some((name) => probes.getSize(`${node.dataDir}/${name}`) > 0),
-    orphanedData:
-      conf === null || nextConf === null ? null : findDataOrphaningSettingChange(conf, nextConf, probes),
+    orphanedData,
+    ...(lastFile !== null && { lastFile }),
     format: conf === null ? null : detectOnDiskDataFormat(conf, probes),
     dataId: dataId?.trim() || null,
     epoch: computeReachedEpoch(startRecord, replicaOf),

@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, readFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { listConvergenceIssues } from "../../../src/cluster/convergence.ts";
@@ -177,6 +177,23 @@ it("reports no lost writes after a switchover at shutdown and a restart", async 
     return (await findEntry())?.state !== "pending";
   });
   expect(await findEntry()).toMatchObject({ answer: "none" });
+});
+
+it("refuses a master whose directory was reverted after `down`, and keeps the last write as advised", async () => {
+  await setOrder("old");
+  const master = (await observe()).master?.node ?? "";
+  const dir = getStatePaths(hosts.getTopology(master.slice(-1))).redis(master);
+  const copy = join(hosts.dir, "reverted");
+  cpSync(dir, copy, { recursive: true });
+  await setOrder("new");
+  await runOn("a", "down");
+  rmSync(dir, { recursive: true });
+  cpSync(copy, dir, { recursive: true });
+  const { code, err } = await hosts.run("b", "up");
+  expect([code, err]).toEqual([1, expect.stringContaining(`${master} has older files`)]);
+  await runOn("b", "up", "--force-master", /--force-master (\S+)`/.exec(err)?.[1] ?? "", "--yes");
+  await waitForConvergence();
+  expect(await getOnEveryNode("order")).toEqual(["new", "new", "new"]);
 });
 
 it("restores a lost cluster's backup that was copied to one host of a new cluster", async () => {

@@ -1,0 +1,145 @@
+import { cpSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import type { NodeId } from "../../../src/config/topology.ts";
+import { runVedetteInProcess } from "../../support/cli.ts";
+import {
+  crashHost,
+  MASTER,
+  OTHER_REPLICA,
+  RDB_ONLY_YAML,
+  REPLICA,
+  runOrFail,
+  startCluster,
+} from "../../support/host-crash.ts";
+import type { LiveCluster } from "../../support/live-cluster.ts";
+
+/** Copies a node's whole directory. Returns a function that puts the copy back, in place of the files or over them. */
+function copyNodeDir(cluster: LiveCluster, id: NodeId): (isOverlay?: boolean) => void {
+  const [dir, copy] = [cluster.runtime.paths.redis(id), join(cluster.dir, `copy-${id}`)];
+  cpSync(dir, copy, { recursive: true });
+  return (isOverlay = false) => {
+    if (!isOverlay) rmSync(dir, { recursive: true });
+    cpSync(copy, dir, { recursive: true });
+  };
+}
+
+/** Starts a cluster whose files have the value "old". The next value changes neither the key count nor an RDB file's size. */
+async function startWithOldValue(yaml = ""): Promise<LiveCluster> {
+  const cluster = await startCluster(yaml);
+  await cluster.writeReplicated("value", "old");
+  for (const id of cluster.listDataNodeIds()) await cluster.call(id, "SAVE");
+  return cluster;
+}
+
+async function stopWithNewValue(cluster: LiveCluster): Promise<void> {
+  await cluster.writeReplicated("value", "new");
+  await runOrFail(cluster, "down");
+  cluster.disconnect();
+}
+
+async function expectRefusal(cluster: LiveCluster, ...args: string[]): Promise<string> {
+  const { code, out, err } = await runVedetteInProcess(cluster.dir, ...args);
+  expect(code, out + err).toBe(1);
+  expect(err).toContain("nothing was changed");
+  expect((await cluster.runtime.nodes.inspect()).filter(({ pid }) => pid !== null)).toEqual([]);
+  return err;
+}
+
+async function expectValueEverywhere(cluster: LiveCluster, value: string): Promise<void> {
+  await cluster.waitForConvergence();
+  for (const id of cluster.listDataNodeIds()) expect(await cluster.call(id, "GET", "value"), id).toBe(value);
+}
+
+describe("a master whose directory was replaced with an older copy after `down`", () => {
+  it.each([
+    ["an AOF", ""],
+    ["only an RDB file", RDB_ONLY_YAML],
+  ])("is refused with %s, and the advised replica has the last writes", async (_, yaml) => {
+    const cluster = await startWithOldValue(yaml);
+    const revert = copyNodeDir(cluster, MASTER);
+    await stopWithNewValue(cluster);
+    revert();
+    await runOrFail(cluster, "down");
+    await expectRefusal(cluster, "start", MASTER);
+    await expectRefusal(cluster, "up", "--dry-run");
+    expect(await expectRefusal(cluster, "up", "--yes")).toContain(`vedette up --force-master ${REPLICA}`);
+    await runOrFail(cluster, "up", "--force-master", REPLICA, "--yes");
+    await expectValueEverywhere(cluster, "new");
+  });
+
+  it("is refused if the copy was put over a rewritten AOF, and starts with the older data if forced", async () => {
+    const cluster = await startWithOldValue();
+    const revert = copyNodeDir(cluster, MASTER);
+    await cluster.call(MASTER, "BGREWRITEAOF");
+    await stopWithNewValue(cluster);
+    revert(true);
+    expect(await expectRefusal(cluster, "up")).toContain(`vedette up --force-master ${MASTER}`);
+    await runOrFail(cluster, "up", "--force-master", MASTER, "--yes");
+    await expectValueEverywhere(cluster, "old");
+  });
+
+  it("does not advise a replica that was reverted too", async () => {
+    const cluster = await startWithOldValue();
+    const reverts = [MASTER, REPLICA].map((id) => copyNodeDir(cluster, id));
+    await stopWithNewValue(cluster);
+    for (const revert of reverts) revert();
+    expect(await expectRefusal(cluster, "up")).toContain(`vedette up --force-master ${OTHER_REPLICA}`);
+    await runOrFail(cluster, "up", "--force-master", OTHER_REPLICA, "--yes");
+    await expectValueEverywhere(cluster, "new");
+  });
+
+  it("advises a restore if every node was reverted", async () => {
+    const cluster = await startWithOldValue();
+    const reverts = cluster.listDataNodeIds().map((id) => copyNodeDir(cluster, id));
+    await cluster.writeReplicated("value", "new");
+    await runOrFail(cluster, "backup");
+    await stopWithNewValue(cluster);
+    for (const revert of reverts) revert();
+    expect(await expectRefusal(cluster, "up")).toContain("vedette restore latest");
+    await runOrFail(cluster, "restore", "latest", "--yes");
+    await expectValueEverywhere(cluster, "new");
+  });
+
+  it("starts once its own files are back", async () => {
+    const cluster = await startWithOldValue();
+    const revert = copyNodeDir(cluster, MASTER);
+    await stopWithNewValue(cluster);
+    const [dir, kept] = [cluster.runtime.paths.redis(MASTER), join(cluster.dir, "kept")];
+    cpSync(dir, kept, { recursive: true });
+    revert();
+    await expectRefusal(cluster, "up");
+    rmSync(dir, { recursive: true });
+    renameSync(kept, dir);
+    await runOrFail(cluster, "up", "--no-supervisor");
+    await expectValueEverywhere(cluster, "new");
+  });
+});
+
+it("names a reverted and an emptied replica, and resyncs them from the intact master", async () => {
+  const cluster = await startWithOldValue();
+  const revert = copyNodeDir(cluster, REPLICA);
+  await stopWithNewValue(cluster);
+  revert();
+  rmSync(cluster.runtime.paths.redis(OTHER_REPLICA), { recursive: true });
+  const { code, out, err } = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
+  expect(code, out + err).toBe(0);
+  for (const id of [REPLICA, OTHER_REPLICA]) expect(out + err).toMatch(`warning: ${id} has`);
+  await expectValueEverywhere(cluster, "new");
+});
+
+it.each([
+  ["an AOF", ""],
+  ["only an RDB file", RDB_ONLY_YAML],
+])("accepts the files of nodes with %s that ran without a command after `down`", async (_, yaml) => {
+  const cluster = await startWithOldValue(yaml);
+  await runOrFail(cluster, "down");
+  cluster.disconnect();
+  await cluster.start(...cluster.listSentinelIds(), ...cluster.listDataNodeIds());
+  await cluster.waitForConvergence();
+  await cluster.writeReplicated("value", "new");
+  await cluster.call(MASTER, "SAVE");
+  await crashHost(cluster);
+  await runOrFail(cluster, "up");
+  await expectValueEverywhere(cluster, "new");
+});
