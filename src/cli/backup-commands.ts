@@ -25,6 +25,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--from <node>", "back up this node"],
       STORE_OPTION,
       FULL_OPTION,
+      ["--force", "start a new store if backup.dir has lost all files of this cluster"],
       ["--scheduled", "run the scheduled backup now, in the supervisor and with its credentials"],
       JSON_OPTION,
     ],

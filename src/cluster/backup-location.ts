@@ -8,6 +8,11 @@ const STORES_BACKUPS_IN_POD: Record<RuntimeKind, boolean> = {
   kubernetes: true,
 };
 
+/** Returns true if the configured backup store is a directory whose disk may not be mounted. A pod never starts without its volume. */
+export function canBackupDiskBeMissing({ runtime, backup }: Topology): boolean {
+  return backup.s3 === null && !STORES_BACKUPS_IN_POD[runtime];
+}
+
 /** Returns a warning if the configured backup store is the volume of the supervisor's pod, or else null. */
 export function findBackupLocationRisk({
   runtime,

@@ -294,6 +294,8 @@ const archiveStateSchema = z.object({
   error: z.string().nullable(),
   isLosingFiles: z.boolean().optional(),
   isStoreFailing: z.boolean().optional(),
+  /** The store of `chain`. An older record lacks it. */
+  location: z.string().optional(),
   /** The archive chain that is currently being extended. */
   chain: z.string().nullable(),
   /** The node's replication position when the record was written. */

@@ -38,7 +38,7 @@ function checkNewestBackup({
     return null;
   return createFinding("BACKUP_MISSING", "warning", null, {
     message: `the newest backup, ${backupInventory.missingNewest}, is no longer in ${backupInventory.location}, and this cluster has not deleted it`,
-    action: advise`if the store's disk is not mounted, mount it; otherwise, run ${vedette`backup`}, and find out what deletes files there`,
+    action: advise`if the store's disk is not mounted, mount it; otherwise, run ${vedette`backup --force`}, and find out what deletes files there`,
   });
 }
 

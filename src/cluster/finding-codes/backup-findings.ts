@@ -42,7 +42,7 @@ export const BACKUP_FINDINGS = {
     meaning:
       "The cluster's newest backup has vanished from the store, and the cluster has not deleted it. The finding ends when that backup returns, or with the next backup.",
     action:
-      "If the store's disk is not mounted, mount it. Otherwise, run `vedette backup`, and find out what deletes files there, such as a cleanup job or a lifecycle rule.",
+      "If the store's disk is not mounted, mount it. Otherwise, run `vedette backup --force`, and find out what deletes files there, such as a cleanup job or a lifecycle rule.",
   },
   PRUNE_FAILED: {
     rank: 740,

@@ -33,6 +33,7 @@ import {
 } from "./safety-copies/render-copies.ts";
 import { toSafetyCopyJson } from "./safety-copies/copy-state.ts";
 import { pluralize } from "../../base/units.ts";
+import { isStoreMissing } from "./catalog/missing-store.ts";
 import { pruneBackupsOperation, toRetentionJson } from "./catalog/prune-backups.ts";
 
 /** The start of the names of all backups and chains. It leaves out the many versions of the heartbeat files. */
@@ -48,6 +49,10 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
     options.skipHidden === true
       ? opened.store
       : await tryIncludeHiddenBackups(opened.store, ALL_PREFIXES, ctx.report);
+  if (await isStoreMissing(ctx, opened.store))
+    io.log(
+      `warning: ${store.location} has none of the files that this cluster has stored there; is its disk mounted?`,
+    );
   const { backups, others, unreadable, orphanedFiles, hidden } = await readBackupCatalog(store, owner);
   const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
   const hiddenBackups = backups.filter(({ id }) => hidden.has(id));

@@ -27,9 +27,12 @@ import { verifyBackups } from "./verify-backups.ts";
 
 /** Implements `vedette backup --scheduled`: asks the supervisor to run the scheduled backup now. */
 async function requestScheduledBackup({ io, options }: Invocation): Promise<number> {
-  const conflicting = [options.from && "--from", options.store && "--store", options.full && "--full"].filter(
-    Boolean,
-  );
+  const conflicting = [
+    options.from && "--from",
+    options.store && "--store",
+    options.full && "--full",
+    options.force && "--force",
+  ].filter(Boolean);
   if (conflicting.length > 0)
     throw new UsageError(
       `triggering the scheduled backup: ${conflicting.join(" and ")} cannot be combined with --scheduled`,
@@ -75,6 +78,7 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
     isScheduled,
     // A scheduled backup of possibly outdated data would hide that the schedule is failing.
     allowsIsolatedSource: !isScheduled,
+    allowsNewStore: options.force === true,
   };
   try {
     const manifest = await createBackup({ ...ctx, report }, request, signal, (progress) => {

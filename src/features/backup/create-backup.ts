@@ -17,6 +17,7 @@ import {
 import type { BackupProgress } from "./rdb-snapshot.ts";
 import { getReservedBytes } from "./archive/store-space.ts";
 import { noteNewBackup } from "./catalog/backup-inventory.ts";
+import { assertStorePresent } from "./catalog/missing-store.ts";
 import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
@@ -57,6 +58,7 @@ export async function createBackup(
   const observed = await observeCluster(ctx);
   const snapshot = request.holdsLease === true ? withoutOwnOperation(observed) : observed;
   const { node, source } = resolveSourceNode(ctx, snapshot, request, action);
+  if (request.allowsNewStore !== true) await assertStorePresent(ctx, request.store, action);
   ctx.report(`backing up from ${source.node}: ${source.reason}`);
   return withTaskLock(ctx, "backup", async () => {
     const origin = await getClusterBackupOrigin(ctx);

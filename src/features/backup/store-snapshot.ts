@@ -28,6 +28,8 @@ export interface BackupRequest {
   holdsLease?: boolean;
   /** Allows `chooseIsolatedSourceNode` if there is no other source. */
   allowsIsolatedSource?: boolean;
+  /** Allows a `backup.dir` that has lost all of the cluster's files. */
+  allowsNewStore?: boolean;
 }
 
 /** The state of a backup in progress. */

@@ -16,6 +16,7 @@ import {
   selectInventory,
   toMissingBackupsIncident,
 } from "./catalog/inventory-decision.ts";
+import { isStoreMissing } from "./catalog/missing-store.ts";
 import { readManifests } from "./catalog/read-manifests.ts";
 import { HEARTBEAT_INTERVAL_MS, writeStoreHeartbeat } from "./catalog/store-heartbeat.ts";
 import { MAX_MANIFEST_BYTES, type BackupStore } from "./store/backup-store.ts";
@@ -52,7 +53,9 @@ export class BackupStoreWatcher implements SupervisorTask {
     // An unreachable or outdated host may have the only copy of a backup, or the record of its deletion.
     const isComplete = !unreachableHosts?.size && !outdatedHosts?.size;
     const hasBackups = await this.checkInventory(this.store, origin.id, isComplete);
-    if (hasBackups || isArchiving) await writeStoreHeartbeat(this.store, origin.id, clock.now());
+    // A heartbeat below the mount point of a missing disk would pass for the store.
+    if (hasBackups || (isArchiving && !(await isStoreMissing(this.ctx, this.store))))
+      await writeStoreHeartbeat(this.store, origin.id, clock.now());
   }
 
   /** Compares the store with the inventory. Returns true if the store has a backup of this cluster. */

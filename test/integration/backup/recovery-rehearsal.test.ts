@@ -100,6 +100,6 @@ it("reports backups that have vanished, until the next backup", async () => {
   const isReported = async () => (await tryRun("status")).out.includes("BACKUP_MISSING");
   await waitFor("the finding", isReported, { timeoutMs: 120_000, intervalMs: 2_000 });
   expect(await run("history", "--incidents")).toMatch(new RegExp(`missing-backups[^]*${id}`));
-  await run("backup");
+  await run("backup", "--force");
   expect(await isReported()).toBe(false);
 });

@@ -1,6 +1,7 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../catalog/backup-ownership.ts";
+import { assertStorePresent } from "../catalog/missing-store.ts";
 import { chooseBackupSourceNode } from "../backup-source.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import type { BackupStore } from "../store/backup-store.ts";
@@ -102,6 +103,7 @@ export async function archiveAof(
   return withTaskLock(ctx, "archive", async () => {
     try {
       const job = await createArchiveRunContext(ctx, store, signal);
+      await assertStorePresent(ctx, store, job.action);
       const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
       const waiting = await finishReplacedChains(job, record.replacedChains);
       const pass = await runArchivePass(job, record);
@@ -118,7 +120,11 @@ export async function archiveAof(
       // Another node or host may have provided that time.
       const isLosingFiles = pass.hasMissingFile === true && gaps.some((gap) => gap.until >= from);
       const state = { node, restorableUntil, error, isLosingFiles, chain: id, position, replacedChains };
-      await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, { ...state, at: clock.now() });
+      await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, {
+        ...state,
+        location: store.location,
+        at: clock.now(),
+      });
       await releaseOnAllNodes(job, chain, state);
       return toArchiveRunResult(store, chain, { addedBytes, newChainReason });
     } catch (error) {

@@ -25,6 +25,7 @@ import {
   rewriteAofAndWait,
   type AofArchiveRunContext,
 } from "./extend-chain.ts";
+import { StoreMissingError } from "../catalog/missing-store.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import { sumDelaysMs } from "./delay-decision.ts";
 import { findHeldBase, type ChainBase } from "./held-files.ts";
@@ -109,7 +110,9 @@ export async function startChain(job: AofArchiveRunContext, start: ChainStart): 
 /** Returns true if the store is full or unreachable. */
 export function isStoreFailure(error: unknown): boolean {
   return (
-    error instanceof StoreFullError || (error instanceof VedetteError && isStoreUnreachableError(error.cause))
+    error instanceof StoreFullError ||
+    error instanceof StoreMissingError ||
+    (error instanceof VedetteError && isStoreUnreachableError(error.cause))
   );
 }
 

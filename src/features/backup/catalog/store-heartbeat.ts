@@ -9,7 +9,8 @@ export const HEARTBEAT_INTERVAL_MS = 30_000;
 
 const MAX_HEARTBEAT_BYTES = 100;
 
-const getHeartbeatFileName = (originId: string): string => `cluster-${originId}.heartbeat`;
+/** Returns the name of a cluster's heartbeat file. */
+export const getHeartbeatFileName = (originId: string): string => `cluster-${originId}.heartbeat`;
 
 /** Records in the store that a cluster is using it at `now` (Unix ms). */
 export function writeStoreHeartbeat(store: BackupStore, originId: string, now: number): Promise<void> {
