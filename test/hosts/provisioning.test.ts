@@ -168,7 +168,7 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
 
   it("prints the changed settings, and refuses to store or replace the S3 credentials without confirmation", async () => {
     restoreFileAfterTest();
-    // The bucket need not exist, because `up` does not access it.
+    // The bucket need not exist, because `up` tests only credentials that replace others.
     cluster.configure('backup: { s3: { url: "s3://backups", endpoint: "http://127.0.0.1:1" } }');
     vi.stubEnv("AWS_ACCESS_KEY_ID", "first");
     vi.stubEnv("AWS_SECRET_ACCESS_KEY", "secret");
@@ -186,6 +186,10 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
     expect(await cluster.run("up")).toMatchObject({
       code: 2,
       err: expect.stringMatching(/replaces the S3 credentials on hosts .*cannot ask for confirmation/s),
+    });
+    expect(await cluster.run("up", "--yes")).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/is not responding; nothing was changed/),
     });
     expect(await readProvisionedState()).toEqual(before);
   });

@@ -1,5 +1,8 @@
-import { expect, it } from "vitest";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from "vitest";
 import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
+import { expectVedetteError, stubAwsCredentials } from "../../../test/support/s3-fixtures.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import { confirmS3Credentials } from "./deploy-command.ts";
 import type { Preflight } from "./preflight.ts";
@@ -7,9 +10,30 @@ import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 const S3_WARNING = "replaces the S3 credentials on hosts a, b, c";
 
+/** A bucket that the key `writer` can write to, and that `reader` can only list. */
+const bucket = createServer((request, response) => {
+  const key = /Credential=(\w+)/.exec(request.headers.authorization ?? "")?.[1];
+  const isAllowed = key === "writer" || (key === "reader" && request.method === "GET");
+  const code = key === "reader" ? "AccessDenied" : "InvalidAccessKeyId";
+  request.resume();
+  response
+    .writeHead(isAllowed ? 200 : 403)
+    .end(isAllowed ? "<Result><UploadId>1</UploadId></Result>" : `<Error><Code>${code}</Code></Error>`);
+});
+
+beforeAll(() => new Promise<void>((resolve) => bucket.listen(0, "127.0.0.1", resolve)));
+beforeEach(() => {
+  stubAwsCredentials();
+  vi.stubEnv("AWS_ACCESS_KEY_ID", "writer");
+});
+afterEach(() => vi.unstubAllEnvs());
+afterAll(() => bucket.close().closeAllConnections());
+
 /** Confirms a deployment of `environment` without a terminal, and returns the answer and the output. */
 async function confirmDeployment(environment: string, options: CliOptions) {
-  const deployment = { ...createTestDeployment("backup: { s3: { url: s3://backups } }"), environment };
+  const endpoint = `http://127.0.0.1:${(bucket.address() as AddressInfo).port}`;
+  const yaml = `backup: { s3: { url: s3://backups, endpoint: "${endpoint}" } }`;
+  const deployment = { ...createTestDeployment(yaml), environment };
   const { topology } = deployment;
   const facts = { ...createHostFacts(), contents: { environment: "current" } };
   const hosts = ["a", "b", "c"].map((name) => ({ name, facts, deployed: topology }));
@@ -32,4 +56,26 @@ it("warns about new S3 credentials with --yes", async () => {
     isConfirmed: true,
     output: expect.stringContaining(S3_WARNING),
   });
+});
+
+it.each([
+  ["AWS_ACCESS_KEY_ID", "unrelated", "the credentials were rejected"],
+  ["AWS_ACCESS_KEY_ID", "reader", "AccessDenied"],
+  ["AWS_SECRET_ACCESS_KEY", "", "AWS_SECRET_ACCESS_KEY is not set"],
+])("keeps the hosts' credentials despite --yes if %s is '%s'", async (name, value, reason) => {
+  vi.stubEnv(name, value);
+  const { code, message, next } = await expectVedetteError(confirmDeployment("other", { yes: true }));
+  expect([code, message]).toEqual(["REFUSED", expect.stringContaining(reason)]);
+  expect(next).toContain("unset AWS_ACCESS_KEY_ID");
+  expect(message + next).not.toContain("vedette-secret");
+});
+
+it("names the failed test in its question, because only the hosts may have access to the bucket", async () => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", "unrelated");
+  await expect(confirmDeployment("other", {})).rejects.toThrow("the credentials were rejected");
+});
+
+it("tests the keys that the hosts would get, and not the shell's profile", async () => {
+  vi.stubEnv("AWS_PROFILE", "another");
+  expect(await confirmDeployment("other", { yes: true })).toMatchObject({ isConfirmed: true });
 });

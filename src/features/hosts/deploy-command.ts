@@ -27,6 +27,7 @@ import {
   removeLeftovers,
   validateOnHost,
 } from "./provision.ts";
+import { createS3CredentialsRefusal, findNewS3CredentialsProblem } from "./s3-credentials-check.ts";
 import { getS3CredentialsWarning } from "./setting-changes.ts";
 import type { SshSession } from "./ssh-session.ts";
 import { filterCurrentState } from "./state-summary.ts";
@@ -266,7 +267,13 @@ export async function confirmS3Credentials(
   { deployment, hosts }: Preflight,
 ): Promise<boolean> {
   const warning = getS3CredentialsWarning(deployment, hosts);
-  const question = createImpactConfirmationPrompt(warning === null ? [] : [warning], "Continue?");
+  const problem = await findNewS3CredentialsProblem({ deployment, hosts }, process.env);
+  if (problem !== null && options.yes === true) throw createS3CredentialsRefusal(problem);
+  const costs = [warning, problem && `the new credentials failed their test: ${problem}`];
+  const question = createImpactConfirmationPrompt(
+    costs.filter((cost) => cost !== null),
+    "Continue?",
+  );
   if (question === null) return true;
   if (options.yes === true && options.json !== true) io.log(`warning: ${warning}`);
   return confirmAction(io, options.yes === true, question, topology.name);

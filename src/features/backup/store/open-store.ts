@@ -6,6 +6,7 @@ import { DirectoryBackupStore } from "./directory-store.ts";
 import type { BackupStore } from "./backup-store.ts";
 import { systemClock, type Clock } from "../../../base/clock.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
+import type { S3Credentials } from "./s3/s3-bucket.ts";
 import { ReplicatedBackupStore } from "./replicated-store.ts";
 
 /**
@@ -56,15 +57,24 @@ const REQUEST_TIMEOUT_MS = 15_000;
  * Opens a backup store in an S3 bucket. Credentials come from the standard AWS sources: environment, profile,
  * web identity or instance role.
  *
- * @param overrides overrides for tests; a part must be at least 5 MiB
+ * @param overrides `credentials` replace those sources. The others are for tests; a part must be at least 5 MiB.
  */
 export async function openS3Store(
   settings: S3Settings,
-  overrides: { partBytes?: number; clock?: Clock; requestTimeoutMs?: number } = {},
+  overrides: {
+    partBytes?: number;
+    clock?: Clock;
+    requestTimeoutMs?: number;
+    credentials?: S3Credentials;
+  } = {},
 ): Promise<BackupStore> {
   const { partBytes = PART_BYTES, clock = systemClock, requestTimeoutMs = REQUEST_TIMEOUT_MS } = overrides;
   // Import lazily, because loading the S3 client takes about 0.1 s.
   const { S3Bucket } = await import("./s3/s3-bucket.ts");
   const { S3Store } = await import("./s3/s3-store.ts");
-  return new S3Store(await S3Bucket.open(settings, requestTimeoutMs), partBytes, clock);
+  return new S3Store(
+    await S3Bucket.open(settings, requestTimeoutMs, overrides.credentials),
+    partBytes,
+    clock,
+  );
 }

@@ -20,6 +20,12 @@ export interface S3SendOptions {
   abortSignal?: AbortSignal;
 }
 
+/** A long-lived access key. */
+export interface S3Credentials {
+  accessKeyId: string;
+  secretAccessKey: string;
+}
+
 /** An S3 bucket, or a folder in it, together with its client. */
 export class S3Bucket {
   readonly name: string;
@@ -39,17 +45,21 @@ export class S3Bucket {
     this.location = formatS3Url(settings);
   }
 
-  static async open(settings: S3Settings, requestTimeoutMs: number): Promise<S3Bucket> {
+  static async open(
+    settings: S3Settings,
+    requestTimeoutMs: number,
+    credentials?: S3Credentials,
+  ): Promise<S3Bucket> {
     // On Node.js 20, the SDK warns that its 2027 releases need a newer runtime. The SDK version is pinned, so
     // the warning does not apply.
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
-    const client = createS3Client(settings, settings.region);
+    const client = createS3Client(settings, settings.region, credentials);
     if (await hasRegion(client)) return new S3Bucket(client, settings, requestTimeoutMs);
     client.destroy();
     // The AWS CLI reads `AWS_DEFAULT_REGION`, but this client does not. Servers without regions expect
     // `us-east-1`.
     const region = process.env["AWS_DEFAULT_REGION"] ?? "us-east-1";
-    return new S3Bucket(createS3Client(settings, region), settings, requestTimeoutMs);
+    return new S3Bucket(createS3Client(settings, region, credentials), settings, requestTimeoutMs);
   }
 
   /** Returns the request parameters that identify a file. */
@@ -107,10 +117,15 @@ export function getContentMd5Param(body: Buffer): { ContentMD5?: string } {
   return getFips() === 1 ? {} : { ContentMD5: createHash("md5").update(body).digest("base64") };
 }
 
-function createS3Client({ endpoint, pathStyle }: S3Settings, region: string | null): S3Client {
+function createS3Client(
+  { endpoint, pathStyle }: S3Settings,
+  region: string | null,
+  credentials?: S3Credentials,
+): S3Client {
   const client = new S3Client({
     ...(endpoint !== null && { endpoint }),
     ...(region !== null && { region }),
+    ...(credentials !== undefined && { credentials }),
     forcePathStyle: pathStyle,
     // Non-AWS servers do not support the checksums that the client adds by default. Payloads are signed
     // anyway.
