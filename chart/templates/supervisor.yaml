@@ -84,6 +84,10 @@ spec:
             - { name: state, mountPath: /state }
             - { name: server, mountPath: /server, readOnly: true }
             - { name: tmp, mountPath: /tmp }
+            {{- if dig "security" "users" dict .Values.config }}
+            # The supervisor reports an additional user's Secret that was changed in place.
+            - { name: secrets, mountPath: /secrets, readOnly: true }
+            {{- end }}
             {{- include "vedette.tlsMount" . | nindent 12 }}
             {{- if .Values.console.enabled }}
             - { name: console, mountPath: /run/vedette-console, readOnly: true }

@@ -6,6 +6,7 @@ import {
   checkAnonymousAccess,
   checkClusterWideAuthFailure,
   checkPasswordSecret,
+  checkUserSecrets,
 } from "./checks/access-checks.ts";
 import { checkMasterActivity } from "./checks/activity-checks.ts";
 import { checkDeploymentBestPractices } from "./checks/deployment-checks.ts";
@@ -121,6 +122,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     restore,
     checkUnfinishedPasswordRotation(view),
     checkPasswordSecret(view),
+    ...checkUserSecrets(view),
     checkUnappliedChanges(view),
     ...checkDeploymentBestPractices(view),
   ].filter((finding) => finding !== null);

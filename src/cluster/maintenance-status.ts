@@ -136,6 +136,15 @@ export interface PasswordSecretChanges {
   problems: string[];
 }
 
+/** The Kubernetes Secret of an additional user, which is unusable or differs from the password that some servers accept. */
+export interface ChangedUserSecret {
+  user: string;
+  secret: string;
+  isUsable: boolean;
+  /** The nodes and Sentinels that have another password. */
+  nodes: string[];
+}
+
 /** The supervisor's attempts to renew or reload the certificates. */
 export interface CertificateRenewalStatus {
   /** Identifies the certificate to load. The attempts start again when it changes. */
@@ -203,6 +212,8 @@ export interface RecordedOperationsAndIncidents {
   rotation?: PasswordRotationStatus | null;
   /** Null or absent unless the Kubernetes password Secret differs from the active passwords. */
   passwordSecret?: PasswordSecretChanges | null;
+  /** Null or absent unless the Kubernetes Secret of an additional user was changed in place. */
+  changedUserSecrets?: ChangedUserSecret[] | null;
   /** Null or absent unless the supervisor has begun a certificate renewal that is not complete. */
   certificateRenewal?: CertificateRenewalStatus | null;
   /** Null or absent unless the Kubernetes Service of a node was deleted or recreated. */

@@ -7,6 +7,7 @@ import type {
   OverloadEvent,
   ScheduledTaskStatus,
   ChangedService,
+  ChangedUserSecret,
   PasswordSecretChanges,
   AlertDeliveryFailures,
   CertificateRenewalStatus,
@@ -67,6 +68,15 @@ export const PASSWORD_SECRET_CHANGES_RECORD: StateRecord<PasswordSecretChanges> 
   name: "run/password-secret",
   scope: "host",
   schema: z.object({ secret: z.string(), users: z.array(z.enum(ACL_USERS)), problems: z.array(z.string()) }),
+};
+
+/** The supervisor's latest comparison of the additional users' Kubernetes Secrets. Absent if it found no changes. */
+export const CHANGED_USER_SECRETS_RECORD: StateRecord<ChangedUserSecret[]> = {
+  name: "run/user-secrets",
+  scope: "host",
+  schema: z.array(
+    z.object({ user: z.string(), secret: z.string(), isUsable: z.boolean(), nodes: z.array(z.string()) }),
+  ),
 };
 
 /** The supervisor's attempts to renew the certificates. Absent once the nodes serve the current ones. */

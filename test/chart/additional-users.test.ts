@@ -21,6 +21,9 @@ function expectMountedInAllPods(objects: readonly RenderedObject[]): void {
     expect(JSON.stringify(workload)).toContain(
       '{"secret":{"name":"billing-redis","items":[{"key":"password","path":"additional-users/billing"}]}}',
     );
+  // The supervisor's container needs the mount too, to detect a Secret that was changed in place.
+  const supervisor = JSON.stringify(findObject(objects, "StatefulSet", "cache-supervisor"));
+  expect(supervisor.slice(supervisor.indexOf('"containers"'))).toContain('"mountPath":"/secrets"');
 }
 
 describe("config.security.users", () => {

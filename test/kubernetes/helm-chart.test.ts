@@ -134,6 +134,14 @@ it("refuses a user whose Secret is missing, adds it from the Secret, and removes
   expect(await cluster.vedetteInPod("acl")).toContain("user mail on ~mail:*");
   expect(await cluster.vedetteInPod("connect-info", "--user", "mail")).toContain("the Secret mail-redis");
   expect(await cluster.kubectl("get", "configmaps", "-o", "yaml")).not.toContain("from-the-secret");
+  const setPassword = (password: string): Promise<string> =>
+    cluster.kubectl("patch", "secret", "mail-redis", "-p", JSON.stringify({ stringData: { password } }));
+  const readStatus = (): Promise<string> => cluster.vedetteInPod("status").catch(String);
+  const polling = { timeout: 180_000, interval: 5_000 };
+  await setPassword("changed-in-place");
+  await expect.poll(readStatus, polling).toContain("mail-redis was changed");
+  await setPassword("from-the-secret");
+  await expect.poll(readStatus, polling).not.toContain("mail-redis");
   const removal = ["--reset-then-reuse-values", "--set=redis.config.security.users.mail=null"];
   await cluster.helm("upgrade", RELEASE, PARENT_CHART, ...removal);
   await cluster.waitForRollout();

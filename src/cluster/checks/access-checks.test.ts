@@ -87,3 +87,19 @@ it.each<[PasswordSecretChanges, RegExp, RegExp]>([
     }),
   );
 });
+
+it("reports an additional user's Secret that differs from the nodes, and advises a restart only if it is usable", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const evaluate = (isUsable: boolean) =>
+    evaluateFindings(topology, {
+      ...snapshot,
+      changedUserSecrets: [{ user: "mail", secret: "mail-redis", isUsable, nodes: ["redis-master"] }],
+    }).filter(({ code }) => code === "PASSWORD_SECRET_CHANGED");
+  expect(evaluate(true)).toMatchObject([
+    {
+      message: expect.stringMatching(/mail-redis .* mail.* redis-master/),
+      action: expect.stringContaining("run vedette restart,"),
+    },
+  ]);
+  expect(evaluate(false)).toMatchObject([{ action: expect.not.stringContaining("vedette restart") }]);
+});

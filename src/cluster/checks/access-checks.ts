@@ -36,6 +36,26 @@ export function checkPasswordSecret({
   });
 }
 
+/** Reports each Kubernetes Secret of an additional user that was changed in place. A pod reads it only when it starts. */
+export function checkUserSecrets({ snapshot: { changedUserSecrets } }: SnapshotWithTopology): Finding[] {
+  return (changedUserSecrets ?? []).map(({ user, secret, isUsable, nodes }) =>
+    createFinding(
+      "PASSWORD_SECRET_CHANGED",
+      "warning",
+      null,
+      isUsable
+        ? {
+            message: `the Secret ${secret} was changed, and user ${user} has another password on ${formatList(nodes)}`,
+            action: advise`run ${vedette`restart`}, after which only the Secret's password works; or restore the Secret`,
+          }
+        : {
+            message: `the Secret ${secret} has no usable password for user ${user}, so no new pod can start`,
+            action: `restore the key password of the Secret ${secret}`,
+          },
+    ),
+  );
+}
+
 /**
  * Returns one finding if all running nodes and Sentinels reject the password. It replaces all other checks,
  * because nothing else can be observed.

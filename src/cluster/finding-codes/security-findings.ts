@@ -129,9 +129,9 @@ export const SECURITY_FINDINGS = {
     severities: ["warning"],
     risk: "an application that reads its password from the Secret may fail to authenticate",
     meaning:
-      "On Kubernetes, the password Secret differs from the passwords that the nodes accept, or one of its keys is missing or unusable. The cluster keeps using the old passwords, also in new pods.",
+      "On Kubernetes, the password Secret differs from the passwords that the nodes accept, or one of its keys is missing or unusable. The cluster keeps using the old passwords, also in new pods. If it is the Secret of an additional user, each new pod takes the new password, so the nodes can disagree.",
     action:
-      "Run `vedette rotate password --from-secret` to switch to the new passwords without downtime, or restore the Secret.",
+      "Run `vedette rotate password --from-secret` to switch to the new passwords without downtime, or restore the Secret. For an additional user's Secret, run `vedette restart`.",
   },
   VERSION_OUTDATED: {
     rank: 1190,

@@ -6,7 +6,7 @@ import { TopologyError, type ConfigProblem } from "../../config/config-problems.
 import { ADDITIONAL_PASSWORDS_DIR } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { POD_SECRETS_DIR } from "../../render/kubernetes/pod-paths.ts";
-import { createPrivateDir, readText, replaceFile } from "../../state/state-files.ts";
+import { createPrivateDir, readText, replaceFile, replaceFileIfChanged } from "../../state/state-files.ts";
 import { toPasswordProblem } from "../control-plane/secrets/additional-passwords.ts";
 import { stripNewline } from "../control-plane/secrets/password-rotation-files.ts";
 import { validatePassword } from "../control-plane/secrets/password-source.ts";
@@ -57,6 +57,32 @@ export function copyMountedAdditionalPasswords(
     createPrivateDir(dir);
     replaceFile(join(dir, name), validateSecretPassword(secret, text));
   }
+}
+
+/**
+ * Reads the additional users' mounted passwords, which Kubernetes keeps current, and updates their copies in the state directory.
+ * A command in this pod would otherwise give a node a password that its Secret no longer has.
+ *
+ * @returns each user whose Secret is mounted; `password` is null if it is unusable
+ */
+export function refreshAdditionalPasswords(
+  { security, stateDir }: Topology,
+  mountDir: string,
+): { user: string; secret: string; password: string | null }[] {
+  const dir = join(stateDir, "secrets", ADDITIONAL_PASSWORDS_DIR);
+  return security.users.flatMap(({ name: user, secret }) => {
+    const text = readText(join(mountDir, ADDITIONAL_PASSWORDS_DIR, user));
+    if (secret === null || text === null) return [];
+    let password: string | null = null;
+    try {
+      password = validateSecretPassword(secret, text);
+      createPrivateDir(dir);
+      replaceFileIfChanged(join(dir, user), password);
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+    }
+    return [{ user, secret, password }];
+  });
 }
 
 function validateSecretPassword(secret: string, text: string | null): string {
