@@ -261,8 +261,13 @@ export function findAbandonedStateDir(topology: Topology, paths: StatePaths): st
   if (readStateDirMarker(paths) !== null || defaultDir === paths.root) return null;
   const marker = readStateDirMarker({ ...paths, marker: join(defaultDir, "cluster.json") });
   if (marker === null) return null;
-  const file = join(resolveRealPath(defaultDir), marker.topology);
-  return file === normalizeYamlExtension(resolveRealPath(getConfigFile(topology))) ? defaultDir : null;
+  return isMarkerOfConfigFile(topology, defaultDir, marker) ? defaultDir : null;
+}
+
+/** Returns true if the state directory `dir`, which has this marker, was started from the topology's configuration file. */
+export function isMarkerOfConfigFile(topology: Topology, dir: string, marker: StateDirMarker): boolean {
+  const file = join(resolveRealPath(dir), marker.topology);
+  return file === normalizeYamlExtension(resolveRealPath(getConfigFile(topology)));
 }
 
 /** Returns the path of the state directory at the last `up` if it has moved since; otherwise null. */

@@ -82,7 +82,10 @@ export function assertDataFilesExist(
   records: ClusterOnDiskState,
 ): void {
   const hasKeys = nodes.some(({ keys }) => Object.values(keys ?? {}).some((count) => count > 0));
-  const hasFiles = records.redis.some(({ hasData }) => hasData);
+  // After an edit of `redis.dataDir`, the files are still in the previous directory.
+  const hasFiles = records.redis.some(
+    ({ hasData, orphanedData }) => hasData || (orphanedData?.move != null && orphanedData.hasData),
+  );
   if (!hasKeys || hasFiles || !redis.nodes.every(({ appendOnly }) => appendOnly)) return;
   throw createRefusalError(
     `stopping cluster ${name}: the data files are missing on every node, so the data exists only in memory`,

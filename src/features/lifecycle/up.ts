@@ -25,7 +25,8 @@ import {
   type RiskConsent,
 } from "./eviction-check.ts";
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
-import { assertDataDirsPresent } from "./start-preconditions.ts";
+import { assertNameUnchanged, warnOfEarlierBackupStore } from "./left-behind-data.ts";
+import { assertDataDirsPresent, assertDataWillBeLoaded } from "./start-preconditions.ts";
 import { assertFilesMatchLastStop, findMasterWithReplacedFiles } from "./stopped-files.ts";
 import { reportOutdatedScripts } from "./outdated-scripts.ts";
 import { checkReplicasCanResync } from "./resync-check.ts";
@@ -93,6 +94,13 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   await assertNoResourceConflicts(ctx, stopped);
   await assertRelaxedCheckKept(ctx, records);
   await assertServerCanLoadData(ctx, { records, processes }, stopped);
+  // No restart could apply such a setting, and the supervisor would look for the files in the wrong place.
+  const orphaning = records.redis.filter(({ orphanedData }) => orphanedData?.setting !== "appendonly");
+  assertDataWillBeLoaded(
+    topology,
+    { records, processes },
+    orphaning.map(({ node }) => node),
+  );
   const notServing = processes.filter(({ state }) => state !== "running").map(({ node }) => node);
   if (options.force === null) assertDataDirsPresent(topology, { records, processes }, notServing);
   if (options.force === null) await assertFilesMatchLastStop(ctx, { records, processes }, stopped);
@@ -197,6 +205,7 @@ interface UpResult {
 export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   propose: async (ctx, request, isShown) => {
     assertStateDirPresent(ctx.topology, `starting cluster ${ctx.topology.name}`);
+    assertNameUnchanged(ctx.topology);
     await assertHostsAvailableForUp(ctx, request);
     await assertAccessUnchangedForUp(ctx); // before secrets are generated for the new settings
     const risks = await listConfigRisks(ctx);
@@ -205,6 +214,7 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
       if (isShown || request.consent?.accepted.includes(name) === true) ctx.report(`warning: ${text}`);
     if (isShown) warnOfRemovedProtections(ctx);
     await warnOfResyncOfNewReplicas(ctx);
+    await warnOfEarlierBackupStore(ctx);
     return {
       plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
       question,
