@@ -1,3 +1,6 @@
+import { isAbsolute } from "node:path";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import { isInsideDir } from "../../state/state-marker.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "./archive/chain-store.ts";
@@ -33,6 +36,7 @@ import {
 } from "./safety-copies/render-copies.ts";
 import { toSafetyCopyJson } from "./safety-copies/copy-state.ts";
 import { pluralize } from "../../base/units.ts";
+import { findLocationKeepReason } from "./catalog/location-policy.ts";
 import { isStoreMissing } from "./catalog/missing-store.ts";
 import { pruneBackupsOperation, toRetentionJson } from "./catalog/prune-backups.ts";
 
@@ -135,9 +139,15 @@ export async function runBackupPruneCommand(invocation: Invocation): Promise<num
   const { ctx, store, owner } = await openBackupContext(io, options);
   const { backups, others, unreadable } = await readBackupCatalog(store, owner);
   const evidence = await readImportEvidence({ store, owner }, others);
+  // The hosts and pods of a cluster come and go, so their names are no evidence of a copy.
+  const ownLocation = RUNTIME_TRAITS[ctx.topology.runtime].spansHosts ? null : owner.origin;
+  const isInProject = isAbsolute(store.location) && isInsideDir(store.location, ctx.topology.baseDir);
   const decisions = evaluateRetention(backups, ctx.topology.backup.keep, owner).map(
     ({ backup, keepReasons }) => {
-      const reason = findImportKeepReason(backup, evidence, owner.now);
+      const hasMovedAlong = isInProject && owner.isInHistory(backup);
+      const reason =
+        findImportKeepReason(backup, evidence, owner.now) ??
+        findLocationKeepReason(backup.origin, ownLocation, hasMovedAlong);
       return { backup, keepReasons: reason === null ? keepReasons : [...keepReasons, reason] };
     },
   );

@@ -20,7 +20,7 @@ import {
   type ForeignBackupGroup,
 } from "./backup-ownership.ts";
 import { getBackupOwnershipFields, hasPassedVerification } from "../backup-manifest.ts";
-import { IMPORT_KEEP_MS } from "./import-policy.ts";
+import { IMPORT_KEEP_MS, parseHeartbeatTime } from "./import-policy.ts";
 import { HEARTBEAT_INTERVAL_MS, readStoreHeartbeat } from "./store-heartbeat.ts";
 
 interface ImportBackupsRequest extends BackupRepository {
@@ -61,7 +61,7 @@ export const importBackupsOperation: Operation<
     // A cluster without a supervisor, or with an earlier version of Vedette, has no heartbeat.
     const readLastWriteTime = async (): Promise<number | null> => {
       if (heartbeat !== undefined && group.origin !== null)
-        return Date.parse((await readStoreHeartbeat(store, group.origin.id)) ?? "") || null;
+        return parseHeartbeatTime(await readStoreHeartbeat(store, group.origin.id));
       return activeChain === undefined
         ? null
         : ((await readAofChainManifest(store, activeChain.id))?.until ?? null);

@@ -19,6 +19,16 @@ export interface ImportEvidence {
   heartbeats: ReadonlyMap<string, string | null>;
 }
 
+/**
+ * Returns the time in a heartbeat file (Unix ms). A corrupt or vanished heartbeat may be of any age, so it counts as the newest
+ * possible one, and only watching it can show that its cluster is silent.
+ */
+export function parseHeartbeatTime(text: string | null): number {
+  const time = Date.parse(text ?? "");
+  // `Date.parse` also accepts a truncated time.
+  return !Number.isNaN(time) && new Date(time).toISOString() === text ? time : Infinity;
+}
+
 /** Lists the imports from the cluster that created an item, earliest first. */
 export function listImportsFrom(
   imported: readonly ImportedBackupOrigin[],
