@@ -120,7 +120,7 @@ const DECISION_FILES = /^src\/.*-(decision|policy)\.ts$/;
 const PURE_FILES = [
   DECISION_FILES,
   /^src\/certificates\/(certificate-expiry|pem)\.ts$/,
-  /^src\/(redis\/aof-format|state\/(backup-origin|failover-entries))\.ts$/,
+  /^src\/(redis\/(aof-format|rdb-keys)|state\/(backup-origin|failover-entries))\.ts$/,
   /^src\/features\/backup\/(backup-(manifest|source)|archive\/archive-chain)\.ts$/,
   /^src\/features\/lost-writes\/(describe-losses|failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,
@@ -128,7 +128,7 @@ const PURE_FILES = [
   /^src\/base\/(free-memory|future-timestamp|node-options|paths|remedy(-schema)?|shell-quote|time-window|typo-suggestions|units|untrusted-names)\.ts$/,
   /^src\/runtimes\/(interface\/node-records|hosts\/cluster-state)\.ts$/,
   /^src\/runtimes\/shared\/node-config\/(access-settings|address-rewrite|auth-config|working-config)\.ts$/,
-  /^src\/runtimes\/shared\/(node-data\/(data-format|orphaned-data)|logs\/(log-(errors|lines)|script-events))\.ts$/,
+  /^src\/runtimes\/shared\/(node-data\/(data-format|last-data-file|orphaned-data)|logs\/(log-(errors|lines)|script-events))\.ts$/,
   /^src\/engine\/common-steps\.ts$/,
   /^src\/features\/.*\/(plan-[^/]*|[^/]*-checks)\.ts$/,
   /^src\/features\/backup\/restore\/(capacity-problems|data-files|load-settings|rollback-source)\.ts$/,

@@ -40,6 +40,7 @@ import { pruneBackupsOperation } from "../../../src/features/backup/catalog/prun
 import { listOpenIncidents } from "../../../src/cluster/incident.ts";
 import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
 import {
+  BACKUP_INVENTORY_RECORD,
   IMPORTED_BACKUP_ORIGINS_RECORD,
   KEY_COUNT_BASELINE_RECORD,
 } from "../../../src/state/state-records.ts";
@@ -54,7 +55,12 @@ beforeEach(async () => {
   await cluster.waitForConvergence();
 });
 
-afterEach(() => rmSync(dir, { recursive: true, force: true }));
+afterEach(async () => {
+  rmSync(dir, { recursive: true, force: true });
+  // With these records, the next backup would take the empty directory for a missing disk.
+  await cluster.runtime.store.write(BACKUP_INVENTORY_RECORD, null);
+  await cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, null);
+});
 
 const createStore = () => new DirectoryBackupStore(dir);
 const takeBackup = (ctx: Context, signal: AbortSignal, request: Partial<BackupRequest> = {}) =>
