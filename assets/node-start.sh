@@ -49,6 +49,7 @@ saved_stop_file=$clean_stop_file.saved
 . "${0%/*}/lib/redis-cli.sh"
 . "${0%/*}/lib/sentinels.sh"
 . "${0%/*}/lib/rebuild-config.sh"
+. "${0%/*}/lib/server-user.sh"
 . "${0%/*}/lib/node-data.sh"
 . "${0%/*}/lib/file-evidence.sh"
 . "${0%/*}/lib/damaged-files.sh"

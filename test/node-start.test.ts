@@ -268,9 +268,14 @@ function writeRdb(): void {
   writeFileSync(join(getNode("redis-master").dataDir, "dump.rdb"), header, "latin1");
 }
 
+/** The stubs keep root's privileges, because they record their calls in this test's directory. */
+function renderStubStartEnv(...args: Parameters<typeof renderStartEnv>): string {
+  return renderStartEnv(...args).replace(/^SERVER_UID=.*\n/m, "");
+}
+
 function spawnScript(id: string, env: Record<string, string> = {}): ChildProcess {
   const binaries = { server: join(dir, "bin", "redis-server"), cli: join(dir, "bin", "redis-cli") };
-  writeNodeFile(id, "start.env", renderStartEnv(topology, getNode(id), paths, binaries));
+  writeNodeFile(id, "start.env", renderStubStartEnv(topology, getNode(id), paths, binaries));
   const child = spawn("sh", [SCRIPT, paths.redis(id)], {
     detached: true,
     stdio: ["ignore", "pipe", "pipe"],
@@ -330,7 +335,7 @@ async function startSentinel(confText: string, renderedText: string): Promise<st
   mkdirSync(nodeDir, { recursive: true });
   writeFileSync(join(nodeDir, "sentinel.conf"), confText, { mode: 0o600 });
   writeFileSync(join(nodeDir, "sentinel.conf.rendered"), renderedText);
-  writeFileSync(join(nodeDir, "start.env"), renderStartEnv(topology, sentinel, paths, binaries));
+  writeFileSync(join(nodeDir, "start.env"), renderStubStartEnv(topology, sentinel, paths, binaries));
   const child = spawn("sh", [SCRIPT, nodeDir], {
     detached: true,
     stdio: "ignore",
@@ -2002,7 +2007,7 @@ describe("starting a Sentinel", () => {
     writeFileSync(join(nodeDir, "sentinel.conf.rendered"), MONITOR);
     writeStub("mv", '#!/bin/sh\necho "mv: cannot move: No space left on device" >&2\nexit 1\n');
     const binaries = { server: join(dir, "bin", "redis-server"), cli: join(dir, "bin", "redis-cli") };
-    writeFileSync(join(nodeDir, "start.env"), renderStartEnv(topology, sentinel, paths, binaries));
+    writeFileSync(join(nodeDir, "start.env"), renderStubStartEnv(topology, sentinel, paths, binaries));
     const result = spawnSync("sh", [SCRIPT, nodeDir], {
       encoding: "utf8",
       env: { PATH: `${join(dir, "bin")}:${process.env["PATH"]}`, FAKE: stubDataDir },
@@ -2021,7 +2026,7 @@ describe("starting a Sentinel", () => {
     const nodeDir = paths.sentinel(sentinel.id);
     mkdirSync(nodeDir, { recursive: true });
     const binaries = { server: join(dir, "bin", "redis-server"), cli: join(dir, "bin", "redis-cli") };
-    writeFileSync(join(nodeDir, "start.env"), renderStartEnv(topology, sentinel, paths, binaries));
+    writeFileSync(join(nodeDir, "start.env"), renderStubStartEnv(topology, sentinel, paths, binaries));
     writeFileSync(join(dir, "template"), MONITOR);
     writeStub("mv", `#!/bin/sh\necho "mv: cannot move: ${error}" >&2\nexit 1\n`);
     const result = spawnSync("sh", [SCRIPT, nodeDir], {

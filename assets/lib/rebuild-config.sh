@@ -116,6 +116,7 @@ function is_expected(count, directive, is_first, i) {
   if (!(directive in expected)) return 0
   # The server resolves, reorders or escapes these values. A Sentinel cannot update its requirepass.
   if (directive ~ /^(dir|logfile|maxclients|notify-keyspace-events)$/ || (kind directive) == "sentinelrequirepass") return is_first
+  if (word[2] ~ "^/proc/self/fd/9/tls-[a-z-]*$") return is_first # see server-user.sh
   if (word[1] == "user" && !is_first) return 0
   for (i = 2; i <= count; i++) {
     # The server also rewrites the permissions of a user, so compare only the ways to authenticate.

@@ -14,7 +14,7 @@ trusted_uids='' # empty while the listener check is disabled
 scans_each_query='' # if set, query_server calls scan_listeners itself
 
 # enable_listener_check: makes query_server connect to a local address only if the listener belongs to root, to this
-# user or to the owner of the node directory. Any local user can listen on the port of a stopped node and would receive
+# user, to SERVER_UID or to the owner of the node directory. Any local user can listen on the port of a stopped node and would receive
 # the password. TLS does not replace this check, because redis-cli accepts every certificate that the CA has issued.
 # Does nothing without a password, or on a system other than Linux. Exits with 1 if Linux hides its socket table.
 enable_listener_check() {
@@ -25,7 +25,7 @@ enable_listener_check() {
     exit 1
   fi
   # shellcheck disable=SC2012 # stat differs between platforms
-  trusted_uids=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
+  trusted_uids=" 0 $(id -u) ${SERVER_UID:-0} $(ls -ldn "$node_dir" | awk '{ print $3 }') "
   # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
   local_addresses=" $(echo $(awk '$1 == "|--" { address = $2 } /host LOCAL/ { print address }' "$proc_net/fib_trie" 2>/dev/null)) "
 }

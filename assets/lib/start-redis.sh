@@ -1,7 +1,7 @@
 # The start decision: starts a Redis node as a replica or as a fenced master, or waits and reports why.
 #
 # Reads: node_dir, secret_file, clean_stop_file, saved_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY,
-#        REDIS_SERVER, CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
+#        CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
 #        EXTERNAL_MASTER, TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
 #        QUORUM, APPEND_ONLY, SEPARATE_HOSTS, aof_options, held_dir, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
@@ -245,7 +245,7 @@ exec_redis() {
   # A master continues with its files, and its observer tries again.
   [ "$role" = replica ] || hold_files_for_start || log_message "cannot hold its files in $held_dir"
   # The first sync finds a failing disk while the records of the last stop still exist.
-  { sync_directories && choose_data_file "$role" && choose_load_options "$role" && check_aof_base && record_start "$role" "$master_address" "$start_epoch"; } ||
+  { sync_directories && choose_data_file "$role" && choose_load_options "$role" && check_aof_base && record_start "$role" "$master_address" "$start_epoch" && prepare_server_user; } ||
     { wait_after_record_failure; return; }
   label_rdb_start
   read_manifest
@@ -267,7 +267,7 @@ exec_redis() {
     } &
   )
   # shellcheck disable=SC2086 # options with a value each
-  exec "$REDIS_SERVER" "$CONF" "$@" $aof_options $load_options
+  exec_server "$@" $aof_options $load_options
 }
 
 # start_as_replica "HOST PORT" MESSAGE: protects the node's files from the full resync, logs MESSAGE, and starts the node as a

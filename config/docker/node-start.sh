@@ -70,6 +70,7 @@ mark_starting() { [ -z "$starting_file" ] || true 2>/dev/null >"$starting_file";
 # run_or_exit MESSAGE COMMAND...: runs COMMAND in a subshell. If it fails, logs MESSAGE with the system's error text, and
 # exits with 1. Vedette suggests a fix based on that text (src/cluster/failure-cause.ts), so it must be in English.
 run_or_exit() {
+  # shellcheck disable=SC2030 # LC_ALL is meant for the subshell only
   error=$(shift && export LC_ALL=C && "$@" 2>&1) && return
   error=${error%%"$nl"*}
   log_event fatal "$1${error:+: ${error##*: }}"
@@ -124,7 +125,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=682bbbe9faea
+script_version=0678f506bb34
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -243,7 +244,7 @@ trusted_uids='' # empty while the listener check is disabled
 scans_each_query='' # if set, query_server calls scan_listeners itself
 
 # enable_listener_check: makes query_server connect to a local address only if the listener belongs to root, to this
-# user or to the owner of the node directory. Any local user can listen on the port of a stopped node and would receive
+# user, to SERVER_UID or to the owner of the node directory. Any local user can listen on the port of a stopped node and would receive
 # the password. TLS does not replace this check, because redis-cli accepts every certificate that the CA has issued.
 # Does nothing without a password, or on a system other than Linux. Exits with 1 if Linux hides its socket table.
 enable_listener_check() {
@@ -254,7 +255,7 @@ enable_listener_check() {
     exit 1
   fi
   # shellcheck disable=SC2012 # stat differs between platforms
-  trusted_uids=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
+  trusted_uids=" 0 $(id -u) ${SERVER_UID:-0} $(ls -ldn "$node_dir" | awk '{ print $3 }') "
   # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
   local_addresses=" $(echo $(awk '$1 == "|--" { address = $2 } /host LOCAL/ { print address }' "$proc_net/fib_trie" 2>/dev/null)) "
 }
@@ -694,6 +695,7 @@ function is_expected(count, directive, is_first, i) {
   if (!(directive in expected)) return 0
   # The server resolves, reorders or escapes these values. A Sentinel cannot update its requirepass.
   if (directive ~ /^(dir|logfile|maxclients|notify-keyspace-events)$/ || (kind directive) == "sentinelrequirepass") return is_first
+  if (word[2] ~ "^/proc/self/fd/9/tls-[a-z-]*$") return is_first # see server-user.sh
   if (word[1] == "user" && !is_first) return 0
   for (i = 2; i <= count; i++) {
     # The server also rewrites the permissions of a user, so compare only the ways to authenticate.
@@ -788,6 +790,46 @@ rebuild_config() {
   printf '%s\n' "${rebuilt_config%%"$nl--$nl"*}" | while read -r dropped_line; do
     [ -z "$dropped_line" ] || log_message "${CONF##*/}: $dropped_line"
   done
+}
+
+# --- assets/lib/server-user.sh ---
+# Runs the server as an unprivileged user when root starts a local cluster. See docs/decisions/root-drops-privileges.md.
+#
+# Reads: node_dir, SERVER_UID, REDIS_SERVER, CONF, KIND, DATA_DIR, AOF_DIR, AOF_FILE, RDB_FILE, TLS_CA, UNIX_SOCKET
+# Sets:  nothing that other files read
+
+# The server's name for node_dir. The user may have no right to search the directories above it, such as /root.
+server_node_dir=/proc/self/fd/9
+
+# prepare_server_user: gives the server's files to SERVER_UID, and replaces the paths in CONF with ones that this user can
+# open. Does nothing without SERVER_UID. Call it after the last change to those files.
+prepare_server_user() {
+  local work_dir server_file
+  [ -n "${SERVER_UID:-}" ] || return 0
+  work_dir=${DATA_DIR:-$node_dir}
+  # The comment keeps the real directory for Vedette (restoreDirDirective), until the server rewrites the file.
+  set -- -e '\|^dir \./$|!s|^dir .*|# &\ndir ./|' -e 's|^logfile .*|logfile ""|'
+  [ -z "${TLS_CA:-}" ] || set -- "$@" -e "s#^\(tls-\(cert\|key\|ca-cert\)-file\) .*#\1 $server_node_dir/\1#"
+  sed "$@" "$CONF" >"$CONF.tmp.$$" && commit_files "$CONF" || return 1
+  set -- "$CONF"
+  [ -z "${TLS_CA:-}" ] || set -- "$@" "$node_dir"/tls-*-file
+  if [ "$KIND" = redis ]; then
+    for server_file in "$DATA_DIR/$AOF_DIR" "$DATA_DIR/$AOF_FILE" "$DATA_DIR/$RDB_FILE"; do
+      [ ! -e "$server_file" ] || set -- "$@" "$server_file"
+    done
+  fi
+  # The server could not remove a socket that it had left while it ran as root.
+  [ ! -S "${UNIX_SOCKET:-}" ] || rm -f "$UNIX_SOCKET"
+  # With the sticky bit, the server can add files, but not replace those of root, such as start.env.
+  chown -hR "$SERVER_UID:$SERVER_UID" "$@" && chgrp "$SERVER_UID" "$node_dir" "$work_dir" && chmod 1770 "$node_dir" "$work_dir"
+}
+
+# exec_server ARGS...: replaces this shell with the server. ARGS are additional server options.
+exec_server() {
+  [ -n "${SERVER_UID:-}" ] || exec "$REDIS_SERVER" "$CONF" "$@"
+  cd "${DATA_DIR:-$node_dir}" || exit 1
+  exec setpriv --reuid "$SERVER_UID" --regid "$SERVER_UID" --clear-groups --no-new-privs \
+    "$REDIS_SERVER" "$server_node_dir/${CONF##*/}" "$@" 9<"$node_dir"
 }
 
 # --- assets/lib/node-data.sh ---
@@ -2232,7 +2274,7 @@ finish_forced_start() {
 # The start decision: starts a Redis node as a replica or as a fenced master, or waits and reports why.
 #
 # Reads: node_dir, secret_file, clean_stop_file, saved_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY,
-#        REDIS_SERVER, CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
+#        CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
 #        EXTERNAL_MASTER, TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
 #        QUORUM, APPEND_ONLY, SEPARATE_HOSTS, aof_options, held_dir, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
@@ -2476,7 +2518,7 @@ exec_redis() {
   # A master continues with its files, and its observer tries again.
   [ "$role" = replica ] || hold_files_for_start || log_message "cannot hold its files in $held_dir"
   # The first sync finds a failing disk while the records of the last stop still exist.
-  { sync_directories && choose_data_file "$role" && choose_load_options "$role" && check_aof_base && record_start "$role" "$master_address" "$start_epoch"; } ||
+  { sync_directories && choose_data_file "$role" && choose_load_options "$role" && check_aof_base && record_start "$role" "$master_address" "$start_epoch" && prepare_server_user; } ||
     { wait_after_record_failure; return; }
   label_rdb_start
   read_manifest
@@ -2498,7 +2540,7 @@ exec_redis() {
     } &
   )
   # shellcheck disable=SC2086 # options with a value each
-  exec "$REDIS_SERVER" "$CONF" "$@" $aof_options $load_options
+  exec_server "$@" $aof_options $load_options
 }
 
 # start_as_replica "HOST PORT" MESSAGE: protects the node's files from the full resync, logs MESSAGE, and starts the node as a
@@ -2589,15 +2631,16 @@ start_redis() {
 # --- assets/lib/start-sentinel.sh ---
 # Starts a Sentinel.
 #
-# Reads: REDIS_SERVER, CONF, MASTER_NAME, nl
+# Reads: CONF, MASTER_NAME, nl
 # Sets:  nothing that other files read
 
 # start_sentinel: rebuilds the configuration and starts the Sentinel. Never returns.
 start_sentinel() {
   # The error text must be in English; see run_or_exit.
-  { error=$(LC_ALL=C rebuild_config 2>&1 >&3); } 3>&1
+  # shellcheck disable=SC2030,SC2031 # LC_ALL is meant for the subshell only
+  { error=$(export LC_ALL=C && { rebuild_config && prepare_server_user; } 2>&1 >&3); } 3>&1
   case $? in
-    0) exec "$REDIS_SERVER" "$CONF" --sentinel ;;
+    0) exec_server --sentinel ;;
     # The rendered file names the initial master, which may have been replaced long ago.
     3) log_event fatal "$CONF does not name the master of $MASTER_NAME; run vedette up to regenerate it" ;;
     *) error=${error%%"$nl"*} && log_event fatal "cannot read or write $CONF${error:+: ${error##*: }}" ;;

@@ -27,22 +27,39 @@ export function runsAsServerUser({ runtime }: Pick<StateLocation, "runtime">, id
 }
 
 /**
- * Whether the servers run as the same user as Vedette's commands. On Kubernetes, the commands run in the supervisor's pod,
- * which has the nodes' security context. The other runtimes have a fixed, unprivileged user.
+ * The user and group ID of a local cluster's servers when root runs it. It needs no account: Debian and systemd assign
+ * this ID to no user. `nobody` would not do, because other services run as that user.
  */
-const SHARES_USER_WITH_SERVERS: Record<StateLocation["runtime"], boolean> = {
-  local: true,
-  kubernetes: true,
-  docker: false,
-  hosts: false,
+export const LOCAL_SERVER_UID = 65530;
+
+/**
+ * What happens to the servers when root runs Vedette's commands. On Kubernetes, the commands run in the supervisor's pod,
+ * which has the nodes' security context.
+ */
+const SERVERS_OF_ROOT: Record<
+  StateLocation["runtime"],
+  "drop privileges" | "are root" | "have a fixed user"
+> = {
+  local: "drop privileges",
+  kubernetes: "are root",
+  docker: "have a fixed user",
+  hosts: "have a fixed user",
 };
 
-/** Returns true if the cluster's servers run as root. `uid` is the effective user ID of this command. */
-export function areServersRunAsRoot(
+/** Returns true if the cluster's servers run as `LOCAL_SERVER_UID`. `uid` is the effective user ID of this command. */
+export function dropsRootForServers(
   { runtime }: Pick<StateLocation, "runtime">,
   uid: number | undefined,
 ): boolean {
-  return SHARES_USER_WITH_SERVERS[runtime] && uid === 0;
+  return SERVERS_OF_ROOT[runtime] === "drop privileges" && uid === 0;
+}
+
+/** Returns true if the servers, or the scripts that manage their files, run as root. */
+export function areNodesRunAsRoot(
+  { runtime }: Pick<StateLocation, "runtime">,
+  uid: number | undefined,
+): boolean {
+  return SERVERS_OF_ROOT[runtime] !== "have a fixed user" && uid === 0;
 }
 
 /** Returns the directory in which the servers keep their files. Without a server user, it is the state directory. */

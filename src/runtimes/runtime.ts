@@ -1,4 +1,4 @@
-import type { Durability } from "../config/settings/durability.ts";
+import type { AppliedDurability } from "../cluster/durability-change.ts";
 import type { OperationKind, SupervisorStatus } from "../cluster/snapshot.ts";
 import type { PasswordSecretChanges } from "../cluster/maintenance-status.ts";
 import type { ClusterNode, NodeId } from "../config/topology.ts";
@@ -141,9 +141,11 @@ export interface StateDirectoryBinding {
   /** Returns true if a cluster was ever started from this state directory. */
   wasStarted(): boolean;
   /** Returns the effective durability level at the last `bind`, or null if none is recorded. */
-  getAppliedDurability(): Durability | null;
+  getAppliedDurability(): AppliedDurability | null;
   /** Returns the result of `listProtections` at the last `bind`. It is empty if none is recorded. */
   getAppliedProtections(): string[];
+  /** Returns the `DEFAULTS_VERSION` of the last `bind`, or the current one for a new cluster. */
+  getAppliedDefaultsVersion(): number;
   /**
    * Marks the state directory as belonging to this topology, and updates the addresses in the files of
    * stopped nodes. Also sets up `logs.dir`. Throws if the cluster is running at other addresses.

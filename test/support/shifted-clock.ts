@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
 /**
  * C source of an LD_PRELOAD library that shifts `gettimeofday`, which Redis uses as its wall clock, by the
@@ -40,6 +40,8 @@ export class ShiftedClock {
     this.binDir = join(dir, "bin");
     this.offsetFile = join(dir, "offset");
     mkdirSync(this.binDir, { recursive: true });
+    for (const each of [dir, dirname(dir)].filter((path) => path.includes("vedette-")))
+      chmodSync(each, 0o755); // root's servers have another user
     const [source, library] = [join(dir, "clock.c"), join(dir, "clock.so")];
     writeFileSync(source, PRELOAD_SOURCE);
     execFileSync("cc", ["-shared", "-fPIC", "-o", library, source]);

@@ -8,6 +8,7 @@ import type { RedisConnection } from "../../redis/connection.ts";
 import { ACL_USERS } from "../../config/acl-users.ts";
 import { closeUserConnections, listUserLogins } from "./user-connections.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import { dropsRootForServers } from "../../config/server-user.ts";
 
 /**
  * Applies settings to a running Redis node with `CONFIG SET`, and rewrites its configuration file.
@@ -93,7 +94,11 @@ export async function replaceAclUser(
 export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<void> {
   const { tls } = ctx.topology.security;
   // The server user reads copies of the files.
-  if (RUNTIME_TRAITS[ctx.topology.runtime].hasServerUser) await ctx.runtime.config.updateStartCredentials(id);
+  if (
+    RUNTIME_TRAITS[ctx.topology.runtime].hasServerUser ||
+    dropsRootForServers(ctx.topology, process.geteuid?.())
+  )
+    await ctx.runtime.config.updateStartCredentials(id);
   await withNodeConnection(ctx, id, async (redis) => {
     // A node started with older settings may still require client certificates, but the new certificate may
     // be valid for server use only.

@@ -27,6 +27,7 @@ import { createPrivateDir, replaceFileIfChanged } from "../../state/state-files.
 import { isInsideDir, resolveRealPath } from "../../state/state-marker.ts";
 import { getLogDir, LOG_OWNER_FILE, type StatePaths } from "../../state/state-paths.ts";
 import type { OwnedResource } from "../runtime.ts";
+import { GIT_IGNORE_FILE, ignoreInGit } from "../../state/git-ignore.ts";
 
 // Implements `logs.dir` by making the state directory's `log` a symbolic link to it. Redis cannot change `logfile`
 // at runtime, but it opens that path for every line (`serverLogRaw`), so the link redirects a running node. All
@@ -106,7 +107,7 @@ function findDirProblem(dir: string, paths: StatePaths): string | null {
   const otherCluster = findOtherCluster(dir, paths);
   if (otherCluster !== null) return `it holds the logs of the cluster in ${otherCluster}`;
   // Vedette changes the directory's permissions, which must not affect a directory such as /var/log.
-  const isUnused = () => readdirSync(dir).every((name) => name === "lost+found");
+  const isUnused = () => readdirSync(dir).every((name) => name === "lost+found" || name === GIT_IGNORE_FILE);
   return findWriteProblem(dir) ?? (hasOwnerFile(dir) || isUnused() ? null : "it contains other files");
 }
 
@@ -196,6 +197,7 @@ function claimDir(dir: string, settings: LogSettings, paths: StatePaths): void {
     for (const parent of created) chmodSync(parent, 0o755); // the group must be able to reach the directory
   }
   replaceFileIfChanged(join(dir, LOG_OWNER_FILE), `${resolveRealPath(paths.root)}\n`);
+  ignoreInGit(dir);
 }
 
 /** Returns the directory that collects the logs on their way back into the state directory. */

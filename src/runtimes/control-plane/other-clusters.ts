@@ -1,9 +1,11 @@
-import { constants, fstatSync, readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { constants, fstatSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { LOG_OWNER_FILE, STDIN_FILE } from "../../state/state-paths.ts";
 import { isStateDirMarker, resolveRealPath, type StateDirMarker } from "../../state/state-marker.ts";
 import { tryReadLink, tryParseJson, withOpenFile } from "../../base/file-reads.ts";
 import { tryOrNull } from "../../base/errors.ts";
+import { LOCAL_SERVER_UID } from "../../config/server-user.ts";
 
 /** A Vedette cluster on this host. */
 export interface OtherCluster {
@@ -75,8 +77,26 @@ export function findClusterByPid(pid: number): OtherCluster | null {
  * user. This is its stdin, because its log may be in `logs.dir`. A process of an earlier version has only its log.
  */
 function getIdentifyingFile(pid: number): string | null {
-  const stdin = tryReadLink(`/proc/${pid}/fd/0`);
+  const stdin = tryReadLink(`/proc/${pid}/fd/0`) ?? readServerStdin(pid);
   return stdin !== null && basename(stdin).startsWith(STDIN_FILE) ? stdin : tryReadLink(`/proc/${pid}/fd/1`);
+}
+
+/** Asks as the user of root's servers. Root in a container lacks CAP_SYS_PTRACE, and so cannot read their links. */
+function readServerStdin(pid: number): string | null {
+  return tryOrNull(() => {
+    if (process.geteuid?.() !== 0 || statSync(`/proc/${pid}`).uid !== LOCAL_SERVER_UID) return null;
+    const user = {
+      uid: LOCAL_SERVER_UID,
+      gid: LOCAL_SERVER_UID,
+      cwd: "/",
+      env: { PATH: process.env["PATH"] },
+    };
+    return execFileSync("readlink", ["-n", `/proc/${pid}/fd/0`], {
+      ...user,
+      encoding: "utf8",
+      stdio: "pipe",
+    });
+  });
 }
 
 /**

@@ -52,6 +52,8 @@ import {
 } from "../interface/validation-sandbox.ts";
 import type { WorkspaceOpener } from "../interface/workspace.ts";
 import { findAuxServiceBinary, AUX_SERVICE_BINARIES } from "./aux-service-binaries.ts";
+import { dropsRootForServers } from "../../config/server-user.ts";
+import { AS_SERVER_USER, assertServerUserCanStart } from "./unprivileged-servers.ts";
 
 /** The timeout for a version query, in ms, so that a hung binary cannot block the result. */
 const VERSION_TIMEOUT_MS = 2_000;
@@ -66,18 +68,25 @@ exec 3<&0
 ( (cat <&3; kill -KILL $$) >/dev/null 2>&1 & )
 exec "$0" "$@" 3<&- </dev/null`;
 
+/** Runs the server `$0` without root's privileges in the directory `$1`, which has the configuration `$2`. */
+const UNPRIVILEGED_WRAPPER_SCRIPT = `cd "$1" && exec ${AS_SERVER_USER} "$0" "/proc/self/cwd/\${2##*/}"`;
+
 /** Returns the command that runs a Redis binary on this host. */
 export function buildLocalBinaryInvocation(
   topology: Topology,
   { tls }: Secrets,
   name: RedisBinaryName,
-  { expendable = false }: BinaryRunOptions,
+  { expendable = false, dir }: BinaryRunOptions,
 ): BinaryInvocation {
   const path = requireBinary(getEngineBinaryName(topology.engine, name), getEnvWithBinariesPath(topology));
+  const dropsRoot = dir !== undefined && dropsRootForServers(topology, process.geteuid?.());
+  const command = dropsRoot ? ["/bin/sh", "-c", UNPRIVILEGED_WRAPPER_SCRIPT, path, dir] : [path];
   return {
     // Set the OOM score before the exec: loading allocates memory immediately, and Redis sets its own score
     // only afterwards.
-    ...(expendable ? { path: "/bin/sh", args: ["-c", EXPENDABLE_WRAPPER_SCRIPT, path] } : { path, args: [] }),
+    ...(expendable
+      ? { path: "/bin/sh", args: ["-c", EXPENDABLE_WRAPPER_SCRIPT, ...command] }
+      : { path, args: [] }),
     tlsArgs: tls === null ? [] : buildRedisCliTlsArgs(tls.files),
     getAddress: ({ connectAddress }) => connectAddress,
   };
@@ -207,6 +216,7 @@ export function createLocalValidationSandbox(
   { server, cli }: RedisBinaries,
   openWorkspace?: WorkspaceOpener,
 ): ConfigValidationSandbox {
+  if (dropsRootForServers(topology, process.geteuid?.())) assertServerUserCanStart(topology, server);
   const file = realpathSync(server);
   const { size, mtimeMs } = statSync(file);
   return {

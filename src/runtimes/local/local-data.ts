@@ -38,6 +38,8 @@ import {
   PROBE_FILE_PREFIX,
   type FileSystemFeature,
 } from "../../state/file-system-features.ts";
+import { restoreDirDirective } from "./unprivileged-servers.ts";
+import { GIT_IGNORE_FILE, ignoreInGit } from "../../state/git-ignore.ts";
 
 /** The data directory of each node. A topology has this shape. */
 export interface DataLayout {
@@ -199,7 +201,7 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
   }
 
   async readConfig(node: ClusterNode): Promise<string | null> {
-    return readText(this.paths.conf(node));
+    return restoreDirDirective(readText(this.paths.conf(node)));
   }
 
   async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
@@ -241,13 +243,16 @@ function isAsideDirName(name: string): boolean {
 }
 
 /**
- * Lists the entries of a directory except for set-aside data, probe files and the root-owned `lost+found` of a mount point. A
+ * Lists the entries of a directory except for set-aside data, probe files, `.gitignore` and the root-owned `lost+found` of a mount point. A
  * missing directory has none.
  */
 function listDataNames(dir: string): string[] {
   try {
     return readdirSync(dir).filter(
-      (name) => !isAsideDirName(name) && name !== "lost+found" && !name.startsWith(PROBE_FILE_PREFIX),
+      (name) =>
+        !isAsideDirName(name) &&
+        !["lost+found", GIT_IGNORE_FILE].includes(name) &&
+        !name.startsWith(PROBE_FILE_PREFIX),
     );
   } catch (error) {
     if (getErrorCode(error) === "ENOENT") return [];
@@ -308,6 +313,7 @@ const ownerSchema = z.object({ id: z.string(), root: z.string() });
 export function markDataDirOwnerCluster({ dataDir }: RedisNode, paths: StatePaths): void {
   const id = readStateDirMarker(paths)?.id;
   if (id === undefined || isInsideDir(dataDir, paths.root)) return;
+  ignoreInGit(dataDir);
   const file = join(dataDir, OWNER_FILE);
   const owner = { id, root: resolveRealPath(paths.root) };
   // Write only on a change. On a full disk the write would fail and prevent all other nodes from starting.

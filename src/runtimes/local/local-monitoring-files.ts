@@ -16,6 +16,7 @@ import {
   getMetricsTokenFile,
   createHttpProxyResolver,
 } from "../control-plane/secrets/aux-service-secrets.ts";
+import { getTlsFiles } from "../../config/settings/security-settings.ts";
 
 /** Renders the files of a monitoring service that runs as a local process. */
 export async function renderLocalMonitoringFiles(
@@ -25,8 +26,10 @@ export async function renderLocalMonitoringFiles(
 ): Promise<RenderedFile[]> {
   const monitoring = requireMonitoring(topology);
   const passwordFile = monitoring.grafana?.passwordFile ?? getGrafanaPasswordFile(stateDir);
+  const { tls } = topology.security;
+  const caFile = tls === null ? undefined : getTlsFiles(tls, "client").ca;
   const files = await renderMonitoringServiceFiles(topology, monitoring, kind, {
-    targets: { ...LOCAL_PROMETHEUS_TARGETS, metricsTokenFile: getMetricsTokenFile(topology) },
+    targets: { ...LOCAL_PROMETHEUS_TARGETS, metricsTokenFile: getMetricsTokenFile(topology), caFile },
     resolveSecretPath: (file) => file,
     resolveSecretUrl: (file) => ({ url: readSecretOrEmpty(file) }),
     resolveHttpProxy: createHttpProxyResolver(false),

@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi, onTestFinished } from "vitest";
 import { NO_SECRETS } from "../interface/credentials.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { tryOrNull } from "../../base/errors.ts";
@@ -25,6 +25,9 @@ let topology: Topology;
 let runtime: SupervisableRuntime;
 
 beforeEach(() => {
+  // With root's ID, the stubs would lose access to this test's directory.
+  const uid = vi.spyOn(process, "geteuid").mockReturnValue(process.geteuid!() || 1000);
+  onTestFinished(() => uid.mockRestore());
   dir = join(mkdtempSync(join(tmpdir(), "vedette-runtime-")), `it's "here"`);
   mkdirSync(join(dir, "bin"), { recursive: true });
   writeStub("redis-cli", "exit 1");

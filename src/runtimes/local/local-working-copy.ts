@@ -1,4 +1,4 @@
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type { AcceptedPasswords } from "../interface/credentials.ts";
 import { applyConfChanges, type ConfChange } from "../../render/redis/conf-merge.ts";
 import { renderRedisConf } from "../../render/redis/redis-conf.ts";
@@ -26,6 +26,8 @@ import {
   type WorkingConfig,
 } from "../shared/node-config/working-config.ts";
 import type { ServerAccess } from "./server-access.ts";
+import { dropsRootForServers } from "../../config/server-user.ts";
+import { restoreDirDirective } from "./unprivileged-servers.ts";
 
 /** The topology, paths and passwords needed to manage a local node's configuration file. */
 export interface WorkingConfigContext {
@@ -138,7 +140,12 @@ export class LocalWorkingConfig {
       node.kind === "redis"
         ? renderRedisConf(topology, node, { paths: "absolute" })
         : renderSentinelConf(topology, node, { paths: "absolute" });
-    const localLines = [formatDirective("logfile", [context.paths.log(node.id)])];
+    // An unprivileged server of root keeps its log open, so a new `logs.dir` is a change that needs a restart.
+    const openLogDir = dropsRootForServers(topology, process.geteuid?.()) ? topology.logs.dir : null;
+    const log = context.paths.log(node.id);
+    const localLines = [
+      formatDirective("logfile", [openLogDir === null ? log : join(openLogDir, basename(log))]),
+    ];
     return buildWorkingConfigTemplate(topology, node, rendered, localLines, context.secrets);
   }
 
@@ -158,6 +165,6 @@ export class LocalWorkingConfig {
 
   /** Treats an empty file, which a power cut can leave, as missing. */
   private async readNonEmptyText(path: string): Promise<string | null> {
-    return (await this.disk.read(path)) || null;
+    return restoreDirDirective(await this.disk.read(path)) || null;
   }
 }

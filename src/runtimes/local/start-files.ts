@@ -1,6 +1,17 @@
-import { getAclContext, getServerTlsFiles } from "../../config/server-user.ts";
+import {
+  dropsRootForServers,
+  getAclContext,
+  getServerTlsFiles,
+  LOCAL_SERVER_UID,
+} from "../../config/server-user.ts";
 import { getTlsFiles, type TlsFiles } from "../../config/settings/security-settings.ts";
-import { isOnLocalHost, listAllNodes, type ClusterNode, type Topology } from "../../config/topology.ts";
+import {
+  getDirectiveValue,
+  isOnLocalHost,
+  listAllNodes,
+  type ClusterNode,
+  type Topology,
+} from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import {
   buildNodeRunnerEnv,
@@ -9,7 +20,12 @@ import {
   renderShellVariables,
 } from "../../render/node-start-env.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
-import { readText, replaceFile, replaceWorldReadableFile } from "../../state/state-files.ts";
+import {
+  readText,
+  replaceFile,
+  replaceFileIfChanged,
+  replaceWorldReadableFile,
+} from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
 import type { Secrets } from "../interface/credentials.ts";
@@ -52,6 +68,18 @@ export async function writeStartCredentials(
   if (secrets.passwords === null) await servers.files.remove(file);
   else await servers.files.replace(file, secrets.passwords[getAclContext(topology).scriptUser]);
   copyServerTlsFiles(topology);
+  const { tls } = topology.security;
+  if (tls === null || !dropsRootForServers(topology, process.geteuid?.())) return;
+  // Each copy has the name of its directive; see assets/lib/server-user.sh.
+  const { ca, cert, key } = getTlsFiles(tls, node.id);
+  for (const [name, original] of Object.entries({
+    "tls-ca-cert-file": ca,
+    "tls-cert-file": cert,
+    "tls-key-file": key,
+  })) {
+    const content = readText(original);
+    if (content !== null) replaceFileIfChanged(`${paths.nodeDir(node)}/${name}`, content);
+  }
 }
 
 /** Returns the TLS files with which the scripts and exporters connect, or null without TLS. */
@@ -103,6 +131,7 @@ export function renderStartEnv(
     hold: paths.hold(node.id),
     force: paths.force(node.id),
   });
+  const socket = getDirectiveValue(node, "unixsocket");
   const externalMasterVars = externalMaster !== null && {
     EXTERNAL_MASTER: `${externalMaster.host} ${externalMaster.port}`,
   };
@@ -112,6 +141,10 @@ export function renderStartEnv(
       ? { ...buildNodeRunnerEnv(topology), SEPARATE_HOSTS: "yes" }
       : { SINGLE_HOST: "yes" }),
     ...(tls !== null && buildTlsEnv(tls)),
+    ...(dropsRootForServers(topology, process.geteuid?.()) && {
+      SERVER_UID: String(LOCAL_SERVER_UID),
+      UNIX_SOCKET: socket?.startsWith("/") === true ? socket : "",
+    }),
     ...externalMasterVars,
   });
 }

@@ -31,6 +31,8 @@ import {
 import { InsufficientMemoryError, requireScratchMemory } from "./scratch-memory.ts";
 import { MODULE_QUERY_COMMANDS, screenAof } from "./screen-aof.ts";
 import { describeForeignType, findUnloadableKey, parseUnloadableType } from "./unloadable-key.ts";
+import { dropsRootForServers } from "../../../config/server-user.ts";
+import { shareWithServerUser } from "../../../runtimes/shared/os/share-with-server-user.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const QUOTED_LOG_LINES = 6;
@@ -101,7 +103,9 @@ export async function withScratchServer<T>(
     withModulePaths(options.settings ?? selectSharedDataLoadingSettings(nodes), binary),
   );
   const conf = join(dir, "scratch.conf");
-  const serverDir = binaries.openWorkspace === undefined ? dir : ".";
+  // A server with another user starts in the directory, and may be unable to open it by its path.
+  const dropsRoot = dropsRootForServers(ctx.topology, process.geteuid?.());
+  const serverDir = binaries.openWorkspace === undefined && !dropsRoot ? dir : ".";
   // Use a configuration file, because a command line is world-readable and module arguments may be secret.
   await writeFile(conf, renderScratchConfig({ ...options, settings }, serverDir), { mode: 0o600 });
   // Socket paths are limited to about 100 characters, so reach the directory through a short symlink.
@@ -116,6 +120,7 @@ export async function withScratchServer<T>(
     workspace = await binaries.openWorkspace?.({ holdsData: true, signal });
     const watchMemory = await requireScratchMemory(ctx, options, { binary, workspace });
     const data = appendOnly?.dir ?? appendOnly?.file ?? basename(rdb);
+    if (dropsRoot) shareWithServerUser(dir, [basename(conf), basename(rdb), data]);
     server =
       workspace === undefined
         ? spawnScratchProcess(binary, conf)

@@ -8,6 +8,7 @@ import { tryReadText } from "../../../base/file-reads.ts";
 import { listOpenFiles } from "../../shared/os/process-progress.ts";
 import { listPortListeners } from "../../../redis/socket-owner.ts";
 import type { PortOwner } from "../../../cluster/node-causes.ts";
+import { LOCAL_SERVER_UID } from "../../../config/server-user.ts";
 
 /** A node or service, with the addresses and port that it listens on. */
 export interface Listener {
@@ -116,7 +117,7 @@ function findHolderViaProc(port: number): PortHolder | null {
   const inodes = new Set(sockets.map(({ inode }) => inode));
   const uid = sockets[0]?.uid;
   if (uid === undefined) return null;
-  const isOtherUser = uid !== 0 && uid !== process.getuid?.();
+  const isOtherUser = ![0, LOCAL_SERVER_UID, process.getuid?.()].includes(uid);
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     if (!listSocketInodes(pid).some((inode) => inodes.has(inode))) continue;
     const userSuffix = isOtherUser ? ` of ${describeOtherUser(uid)}` : "";
