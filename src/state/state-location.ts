@@ -7,6 +7,7 @@ import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import type { Topology } from "../config/topology.ts";
 import { createPrivateDir, replaceFileIfChanged } from "./state-files.ts";
 import { getStatePaths } from "./state-paths.ts";
+import { ignoreInGit } from "./git-ignore.ts";
 
 // A state directory on a disk that is not mounted looks like that of a new cluster. If `stateDir` is set, a file next to
 // the default location therefore records that the cluster has run there.
@@ -22,6 +23,7 @@ export function recordStateLocation(topology: Topology): void {
   if (spansHosts || usesImages || dirname(topology.stateDir) === dirname(file)) return;
   tryOrNull(() => {
     createPrivateDir(dirname(file));
+    ignoreInGit(dirname(file));
     replaceFileIfChanged(file, `${topology.stateDir}\n`);
   });
 }

@@ -17,6 +17,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import type { Io } from "../../terminal/io.ts";
 import { isRestorePath } from "../backup/restore/restore-source.ts";
+import { ignoreFileInGit } from "../../state/git-ignore.ts";
 
 /** The pod or host in which a forwarded command runs. Its scripts and commands must run as the same user. */
 export interface TransferTarget {
@@ -298,6 +299,7 @@ class FileCopier {
     try {
       // Open the file first, so that the cleanup knows whether this call created it.
       const handle = await (isNew ? open(localPath, "wx", 0o600) : open(localPath, "w"));
+      if (isNew) ignoreFileInGit(localPath);
       file = handle.createWriteStream();
       await this.target.runToStream(
         `downloading ${localPath}`,

@@ -1,6 +1,6 @@
 import { describeError } from "../../base/errors.ts";
 import { advise, setting } from "../../base/remedy.ts";
-import { formatDuration, formatSeconds } from "../../base/units.ts";
+import { formatDuration, formatSeconds, pluralize } from "../../base/units.ts";
 import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
@@ -48,7 +48,10 @@ export type ObservedFailover = FailoverEntry & {
 };
 
 /** The answer for a failover. The state is `open` if it is unknown or incomplete. */
-export type Verdict = Pick<FailoverEntry, "answer" | "reason" | "state" | "aheadBytes">;
+export type Verdict = Pick<
+  FailoverEntry,
+  "answer" | "reason" | "state" | "aheadBytes" | "hasLostDrillWrites"
+>;
 
 type ProcessEnd = SafetyCopyLabel["end"];
 
@@ -94,17 +97,16 @@ export async function saveUnreplicatedWrites(
     QUERY_TIMEOUT_MS,
   );
   const keys = new Set<string>();
-  const found = { commands: 0, lateCommands: 0, hasEnd: false };
+  const found = { commands: 0, lateCommands: 0, drillCommands: 0, hasEnd: false };
   const scan = new AofScanner({
     maxArgBytes: MAX_KEY_BYTES,
     onCommand: ({ db, argv, time }) => {
       found.hasEnd = getCommandName({ argv }) === "ping" && String(argv[1]) === END_OF_WRITES[1];
-      if (
-        !isDataCommand({ argv }) ||
-        isDrillWrite({ argv }) ||
-        /^(multi|exec)$/.test(getCommandName({ argv }))
-      )
+      if (!isDataCommand({ argv }) || /^(multi|exec)$/.test(getCommandName({ argv }))) return;
+      if (isDrillWrite({ argv })) {
+        found.drillCommands += 1;
         return;
+      }
       found.commands += 1;
       if (time !== null && time >= Math.floor(failover.at / 1000)) found.lateCommands += 1;
       if (db !== null && keys.size < MAX_TRACKED_KEYS)
@@ -130,9 +132,12 @@ export async function saveUnreplicatedWrites(
     // With that doubt, being ahead of the direct successor is no evidence either.
     if (reason !== null)
       return { answer: "unknown", reason, state: "open", ...(doubt !== null && { aheadBytes: 0 }) };
+    const kept = "the new master has every application write that the old master recorded";
+    if (found.drillCommands === 0) return { answer: "none", reason: kept, state: "closed" };
     return {
       answer: "none",
-      reason: "the new master has every application write that the old master recorded",
+      hasLostDrillWrites: true,
+      reason: `${pluralize(found.drillCommands, "command")} of a drill did not reach the new master; ${kept}`,
       state: "closed",
     };
   }

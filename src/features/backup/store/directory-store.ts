@@ -37,7 +37,11 @@ const MAX_OWNER_LENGTH = 180;
  * file outside it.
  */
 export class DirectoryBackupStore implements BackupStore {
-  constructor(readonly location: string) {}
+  /** @param onPrepared called with the location once the directory exists */
+  constructor(
+    readonly location: string,
+    private readonly onPrepared: (dir: string) => void = () => {},
+  ) {}
 
   /**
    * Creates the directory and deletes leftover temporary files. An existing directory keeps its mode, because
@@ -46,6 +50,7 @@ export class DirectoryBackupStore implements BackupStore {
   async prepare(cluster: string): Promise<void> {
     await this.withErrorContext("writing to", async () => {
       await mkdir(this.location, { recursive: true, mode: PRIVATE_DIR_MODE });
+      this.onPrepared(this.location);
       const isTempFile = (entry: Dirent) => entry.isFile() && entry.name.startsWith(TEMP_FILE_PREFIX);
       for (const { name } of (await readdir(this.location, { withFileTypes: true })).filter(isTempFile))
         if (name.startsWith(getTempFilePrefix(cluster)) || (await this.isAbandoned(name)))

@@ -8,6 +8,7 @@ import { systemClock, type Clock } from "../../../base/clock.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
 import type { S3Credentials } from "./s3/s3-bucket.ts";
 import { ReplicatedBackupStore } from "./replicated-store.ts";
+import { ignoreBackupsInGit } from "../../../state/git-ignore.ts";
 
 /**
  * Opens the backup store that `to` names (a directory or `s3://bucket/folder`), or the configured store if
@@ -23,7 +24,7 @@ export async function openBackupStore(
   if (to === null && backup.s3 !== null) return openS3Store(backup.s3);
   if (to?.includes("://")) return openS3Store(resolveBucketSettings(to, backup.s3));
   const dir = to === null ? backup.dir : resolve(cwd, to);
-  if (runtime.backupHosts === null) return new DirectoryBackupStore(dir);
+  if (runtime.backupHosts === null) return new DirectoryBackupStore(dir, ignoreBackupsInGit);
   if (dir === backup.dir || dir === getBackupDir(topology))
     return new ReplicatedBackupStore(getBackupDir(topology), runtime.backupHosts, onWarning);
   onWarning(`warning: using ${dir} on host ${topology.localHost} only, because it is not backup.dir`);
