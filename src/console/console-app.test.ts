@@ -461,17 +461,25 @@ it.each([
   },
 );
 
+it("shows key names only after a login, also if the cluster has no password", async () => {
+  const app = createApp("127.0.0.1", "off");
+  expect(await getStatus(app, "/api/memory")).toBe(401);
+  expect(await getStatus(app, "/live/memory")).toBe(401);
+  expect((await app.request(`${ORIGIN}/memory`)).headers.get("location")).toBe("/login?to=%2Fmemory");
+});
+
 it.each(["/", "/memory", "/report", "/api/status", "/api/memory", "/api/backups", "/readiness"])(
   "answers %s with the reason and the remedy of an expected failure",
   async (path) => {
     const fail = () => Promise.reject(new VedetteError("<b> is down", { next: advise`run ${vedette`up`}` }));
     const watcher = { getView: fail, getLiveView: fail, getMonthReport: fail };
     const app = createApp("127.0.0.1", "off", watcher);
-    const response = await app.request(`${ORIGIN}${path}`);
+    const cookie = await logIn(app);
+    const response = await app.request(`${ORIGIN}${path}`, { headers: { cookie } });
     expect(response.status).toBe(503);
     expect(await response.text()).toBe("not available: <b> is down; run `vedette up`\n");
     expect(logEntries.at(-1)).toMatchObject({ event: "request-failed", level: "warn" });
-    const page = await app.request(`${ORIGIN}${path}`, { headers: { accept: "text/html" } });
+    const page = await app.request(`${ORIGIN}${path}`, { headers: { cookie, accept: "text/html" } });
     expect(await page.text()).toContain("&lt;b&gt; is down; run <code>vedette up</code>");
   },
 );

@@ -115,7 +115,7 @@ export function createConsoleApp(
     csrf(deps.exposure === "service" ? { origin: isOwnOrigin } : {}),
     bodyLimit({ maxSize: MAX_FORM_BYTES }),
   );
-  if (needsLogin) installAuthMiddleware(app, deps.exposure, sessions);
+  installAuthMiddleware(app, deps.exposure, sessions, needsLogin);
   limitReads(app);
   registerAuthRoutes(app, ctx, deps.exposure, sessions);
   registerPageRoutes(app, topology, watcher, streams, canRunJobs);

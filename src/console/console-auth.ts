@@ -27,7 +27,7 @@ const LOGIN_PATH_PATTERN = /^\/(?:liveness|login|style\.css|(?:live|charts)\.js|
 /** The health checks of the cluster. Load balancers and probes have no password. */
 const PROBE_PATH_PATTERN = /^\/(?:readiness|(?:primary|replica)\/[^/]+)$/;
 
-/** Key names are application data, so the share link does not grant access to them. */
+/** Key names are application data, so they always need the password; the share link is not enough. */
 const KEY_NAME_PATHS = new Set(["/memory", "/live/memory", "/api/memory"]);
 
 const WRONG_PASSWORD_MESSAGE = "Incorrect password.";
@@ -49,10 +49,18 @@ export function requiresLogin(
 /**
  * Installs the authentication middleware, which denies every path that is not public: pages contain client names,
  * log lines and command output, and a new route is protected by default.
+ *
+ * @param needsLogin the result of `requiresLogin`; if false, only key names need a login
  */
-export function installAuthMiddleware(app: Hono, exposure: ConsoleExposure, sessions: SessionStore): void {
+export function installAuthMiddleware(
+  app: Hono,
+  exposure: ConsoleExposure,
+  sessions: SessionStore,
+  needsLogin: boolean,
+): void {
   app.use(async (request, next) => {
     const { path, method } = request.req;
+    if (!needsLogin && !KEY_NAME_PATHS.has(path)) return next();
     if (exposure === "service" ? LOGIN_PATH_PATTERN.test(path) : isPublicPath(path)) return next();
     const session = KEY_NAME_PATHS.has(path) ? getOperatorSession(request, sessions) : sessions.find(request);
     if (session !== null) return next();

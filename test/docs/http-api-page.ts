@@ -24,7 +24,7 @@ ${joinBlocks(...paths.filter(([path]) => isPublicPath(path)).map(renderEndpoint)
 ## JSON API
 
 If \`security.auth\` is enabled or the console listens on an address other than loopback, these endpoints return 401
-without a session. To start a session, send the console password as the form field \`password\` to \`POST /login\`, with
+without a session. \`/api/memory\` always does. To start a session, send the console password as the form field \`password\` to \`POST /login\`, with
 an \`Origin\` header that matches the console's URL. Send the returned cookie with each request.
 
 The console returns 503 above ${CONSOLE_LIMITS.reads} concurrent requests, ${CONSOLE_LIMITS.reports} concurrent reports or ${CONSOLE_LIMITS.streams} event streams.
@@ -45,7 +45,7 @@ network. On Kubernetes, it accepts connections from any address that can reach t
 ### GET \`/metrics/{node}\`
 
 Returns the metrics of a node's exporter, or 502 if the exporter is down. The endpoint exists only if
-\`monitoring.metricsBind\` is set. Other hosts can then request both endpoints with a
+\`monitoring.metricsBind\` is set. Other hosts can then request both endpoints, over HTTPS if the cluster has TLS, with a
 [bearer token](../guides/monitoring.md#scrape-from-another-host), and get 401 without it.`;
 }
 

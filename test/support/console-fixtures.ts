@@ -324,7 +324,20 @@ export async function fetchPage(
     monitoring: null,
     security: { ...fixture.topology.security, auth: "off" as const },
   };
-  const response = await createFixtureConsole(topology, buildPageModel(fixture, overrides)).app.request(path);
+  const { app, state } = createFixtureConsole(topology, buildPageModel(fixture, overrides));
+  let response = await app.request(path);
+  // Key names need a login.
+  if (path.includes("/memory")) {
+    const body = new URLSearchParams({ password: state.password });
+    const login = await app.request("/login", {
+      method: "POST",
+      body,
+      headers: { origin: "http://localhost" },
+    });
+    response = await app.request(path, {
+      headers: { cookie: login.headers.get("set-cookie")?.split(";")[0] ?? "" },
+    });
+  }
   const html = await response.text();
   const text = html.replaceAll(/<\/?(?:a|code)\b[^>]*>/g, "").replaceAll(/(?:<[^>]+>|\s)+/g, " ");
   return { status: response.status, html, text };

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { createServer, type Server } from "node:http";
-import type { AddressInfo, Socket } from "node:net";
+import { createServer as createTlsServer, Server as TlsServer } from "node:https";
+import { isIPv4, type AddressInfo, type Socket } from "node:net";
 import { freemem, totalmem } from "node:os";
 import * as z from "zod";
 import { getErrorCode, describeError } from "../../base/errors.ts";
@@ -14,7 +15,7 @@ import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
 import { captureCliOutput } from "../../engine/cli-subprocess.ts";
 import { HTTP_SERVER_OPTIONS, serveWithLimits, type HttpHandler } from "../../engine/http-limits.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
-import { findHostAddressInSubnet } from "../../runtimes/shared/os/host-addresses.ts";
+import { findHostAddressInSubnet, listHostAddresses } from "../../runtimes/shared/os/host-addresses.ts";
 import {
   ensureMetricsToken,
   getMetricsTokenFile,
@@ -29,6 +30,7 @@ import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import { getLongestScheduleInterval } from "../backup/scheduled-backup.ts";
 import {
   hasMetricsToken,
+  readMetricsKeyPair,
   METRICS_CONTENT_TYPE,
   getRemoteScrapeOptions,
   relayExporterMetrics,
@@ -198,13 +200,31 @@ function withRemoteScrapes(
       err: error,
     });
   }
-  // A wildcard covers the other addresses, and cannot share its port with them.
+  const remote = getRemoteScrapeOptions(topology, getMetricsTokenFile(topology));
+  const { tls } = topology.security;
   const wildcard = bind.find(isWildcardAddress);
-  const hosts = () => (wildcard === undefined ? [...options.hosts(), ...bind] : [wildcard]);
+  // A wildcard covers the other addresses, and cannot share its port with them.
+  if (tls === null)
+    return {
+      ...options,
+      remote,
+      hosts: () => (wildcard === undefined ? [...options.hosts(), ...bind] : [wildcard]),
+    };
+  // Vedette's own Prometheus uses plain HTTP on this host, so a wildcard becomes one HTTPS server for each address.
+  const listRemoteHosts = () =>
+    wildcard === undefined
+      ? bind
+      : listHostAddresses().filter((host) => wildcard.includes(":") || isIPv4(host));
   return {
     ...options,
-    hosts,
-    remote: getRemoteScrapeOptions(topology, getMetricsTokenFile(topology)),
+    hosts: () => [...options.hosts(), ...listRemoteHosts()],
+    remote: {
+      ...remote,
+      tls: {
+        isServedOn: (host) => !options.hosts().includes(host),
+        readKeyPair: () => readMetricsKeyPair(topology, tls),
+      },
+    },
   };
 }
 
@@ -249,11 +269,12 @@ interface MetricsServerOptions {
 }
 
 /**
- * Serves `/metrics` over HTTP. An unavailable address, such as that of a network that does not exist yet, is
+ * Serves `/metrics` over HTTP or HTTPS. An unavailable address, such as that of a network that does not exist yet, is
  * retried by `MetricsServer.ensureListening`.
  */
 export class MetricsServer {
   private readonly servers = new Map<string, Server>();
+  private readonly certificates = new WeakMap<Server, string | undefined>();
   private readonly reported = new Set<string>();
   /** The listen error for each unavailable address. */
   private readonly listenErrors = new Map<string, MetricsListenError>();
@@ -267,9 +288,25 @@ export class MetricsServer {
     private readonly describePortOwner: (port: number) => string | null = () => null,
   ) {}
 
-  /** Starts listening on every address that is not served yet. */
+  /** Starts listening on every address that is not served yet, and loads a renewed certificate. */
   ensureListening(): void {
-    for (const host of this.options.hosts()) if (!this.servers.has(host)) this.listen(host);
+    for (const host of this.options.hosts()) {
+      try {
+        if (!this.servers.has(host)) this.listen(host);
+        this.loadCertificate(host);
+      } catch (error) {
+        this.recordListenError(host, describeError(error), null);
+      }
+    }
+  }
+
+  private loadCertificate(host: string): void {
+    const server = this.servers.get(host);
+    if (!(server instanceof TlsServer)) return;
+    const pair = this.options.remote?.tls?.readKeyPair();
+    if (pair !== undefined && pair.cert !== this.certificates.get(server)) server.setSecureContext(pair);
+    this.certificates.set(server, pair?.cert);
+    if (server.listening) this.listenErrors.delete(host);
   }
 
   /** Returns the error for the first address that is not served, or null if all are. */
@@ -312,11 +349,13 @@ export class MetricsServer {
         (error: unknown) => response.writeHead(500).end(`${describeError(error)}\n`),
       );
     };
-    const server = createServer(HTTP_SERVER_OPTIONS);
+    const tls = this.options.remote?.tls;
+    const isSecure = tls?.isServedOn(host) === true;
+    const server = isSecure ? createTlsServer(HTTP_SERVER_OPTIONS) : createServer(HTTP_SERVER_OPTIONS);
+    const acceptsRemoteClients = this.options.remote !== undefined && (tls === undefined || isSecure);
     // A bridge address belongs to this host, so other hosts on the network could send packets to it.
     server.on("connection", (socket: Socket) => {
-      if (this.options.remote === undefined && !this.isLocalClient(socket.remoteAddress ?? ""))
-        socket.destroy();
+      if (!acceptsRemoteClients && !this.isLocalClient(socket.remoteAddress ?? "")) socket.destroy();
     });
     serveWithLimits(server, MAX_CONNECTIONS, handleRequest);
     server.once("error", (error) => {

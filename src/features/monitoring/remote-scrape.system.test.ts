@@ -1,6 +1,8 @@
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { get } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -9,6 +11,10 @@ import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import { listHostAddresses } from "../../runtimes/shared/os/host-addresses.ts";
 import { MetricsServer, startPrometheusMetricsPublisher } from "./metrics-task.ts";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { parseTopology } from "../../config/load-topology.ts";
+import { ensureCertificates } from "../../runtimes/control-plane/secrets/certificate-files.ts";
+import { ensureSecrets } from "../../runtimes/control-plane/secrets/cluster-secrets.ts";
 
 const HOST_ADDRESS = listHostAddresses().find((address) => !address.includes(":"));
 
@@ -18,7 +24,7 @@ it.skipIf(HOST_ADDRESS === undefined).each(["0.0.0.0", "its own address"])(
     const port = await reserveTestPorts(8);
     const stateDir = mkdtempSync(join(tmpdir(), "vedette-scrape-"));
     const { topology } = parseTestTopology(
-      `security: { auth: acl }\nmonitoring: { metricsBind: ${bind === "0.0.0.0" ? bind : HOST_ADDRESS}, supervisor: { port: ${port} }, exporters: { port: ${port + 1} } }`,
+      `security: { auth: acl, tls: off }\nmonitoring: { metricsBind: ${bind === "0.0.0.0" ? bind : HOST_ADDRESS}, supervisor: { port: ${port} }, exporters: { port: ${port + 1} } }`,
     );
     const received: unknown[] = [];
     const exporter = createServer(({ url, headers }, response) => {
@@ -60,6 +66,48 @@ it.skipIf(HOST_ADDRESS === undefined).each(["0.0.0.0", "its own address"])(
     expect(await getStatus("/metrics/redis-slave-1", token)).toBe(502);
     writeFileSync(tokenFile, "");
     expect([await getStatus("/metrics", token), await getStatus("/metrics", "")]).toEqual([401, 401]);
+  },
+);
+
+it.skipIf(HOST_ADDRESS === undefined).each(["0.0.0.0", "its own address"])(
+  "with TLS, accepts the token of other hosts only over HTTPS, and loads a renewed certificate, when bound to %s",
+  async (bind) => {
+    const port = await reserveTestPorts(1);
+    const dir = mkdtempSync(join(tmpdir(), "vedette-scrape-"));
+    const { topology } = parseTopology(
+      `security: on\nbind: ${HOST_ADDRESS}\nmonitoring: { metricsBind: ${bind === "0.0.0.0" ? bind : HOST_ADDRESS}, supervisor: { port: ${port} } }`,
+      join(dir, "vedette.yaml"),
+      "vedette.yaml",
+    );
+    await ensureSecrets(topology, Date.now());
+    const publisher = await startPrometheusMetricsPublisher(topology, createMemoryStore(), false, () => {});
+    onTestFinished(() => {
+      rmSync(dir, { recursive: true });
+      for (const task of publisher?.tasks ?? []) task.close?.();
+    });
+    const read = (name: string) => readFileSync(join(topology.stateDir, name), "utf8");
+    const headers = { authorization: `Bearer ${read("metrics/token").trim()}` };
+    const scrape = async () => {
+      const request = get({
+        host: HOST_ADDRESS,
+        port,
+        path: "/metrics",
+        headers,
+        ca: read("tls/ca.crt"),
+        agent: false,
+      });
+      const [response] = await once(request, "response");
+      return [response.resume().statusCode, response.socket.getPeerX509Certificate().toString()];
+    };
+    const expectCurrentCertificate = () =>
+      expect.poll(scrape).toEqual([200, new X509Certificate(read("tls/redis-sentinel-1.crt")).toString()]);
+
+    await expectCurrentCertificate();
+    await expect(fetch(`http://${HOST_ADDRESS}:${port}/metrics`, { headers })).rejects.toThrow();
+    expect((await fetch(`http://127.0.0.1:${port}/metrics`)).status).toBe(200);
+    await ensureCertificates(topology, Date.now(), { renew: true });
+    await publisher!.tasks[0]!.run(buildDefaultCluster().snapshot, new AbortController().signal);
+    await expectCurrentCertificate();
   },
 );
 

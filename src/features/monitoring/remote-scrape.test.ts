@@ -14,7 +14,7 @@ it("reports a token file that cannot be created, and still serves this host", as
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
   writeFileSync(join(stateDir, "metrics"), "");
   const { topology } = parseTestTopology(
-    `security: { auth: acl }\nmonitoring: { metricsBind: 0.0.0.0, supervisor: { port: ${port} } }`,
+    `security: { auth: acl, tls: off }\nmonitoring: { metricsBind: 0.0.0.0, supervisor: { port: ${port} } }`,
   );
   const report = vi.fn<Reporter>();
   const publisher = await startPrometheusMetricsPublisher(

@@ -1,8 +1,10 @@
+import { readFileSync } from "node:fs";
 import { get, type IncomingMessage, type ServerResponse } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { describeError } from "../../base/errors.ts";
 import { listLocalAuxServices, MONITORING_HOST } from "../../config/aux-services.ts";
-import type { Topology } from "../../config/topology.ts";
+import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
+import { isOnLocalHost, type Topology } from "../../config/topology.ts";
 import { tryReadText } from "../../base/file-reads.ts";
 import { isSameSecret } from "../../base/secret-comparison.ts";
 
@@ -23,6 +25,8 @@ export interface RemoteScrapeOptions {
   readToken: () => string;
   /** The loopback port of each exporter, by the request path `/metrics/NODE`. */
   exporterPorts: ReadonlyMap<string, number>;
+  /** The addresses that serve HTTPS, and their current key pair in PEM format. Absent if the cluster has no TLS. */
+  tls?: { isServedOn: (host: string) => boolean; readKeyPair: () => { cert: string; key: string } };
 }
 
 /** Returns the options for remote scrapes of this host's exporters. The token is read for each request. */
@@ -31,6 +35,16 @@ export function getRemoteScrapeOptions(topology: Topology, tokenFile: string): R
     target === null ? [] : [[`/metrics/${target.id}`, port] as const],
   );
   return { readToken: () => tryReadText(tokenFile)?.trim() ?? "", exporterPorts: new Map(exporters) };
+}
+
+/** Reads the key pair of this host's Sentinel, which every host has. Throws if a file is unreadable. */
+export function readMetricsKeyPair(topology: Topology, tls: TlsSettings): { cert: string; key: string } {
+  const { nodes } = topology.sentinel;
+  const { cert, key } = getTlsFiles(
+    tls,
+    (nodes.find((node) => isOnLocalHost(topology, node)) ?? nodes[0]).id,
+  );
+  return { cert: readFileSync(cert, "utf8"), key: readFileSync(key, "utf8") };
 }
 
 /** Returns true if the request presents the bearer token. */

@@ -25,6 +25,8 @@ export interface PrometheusTargets {
   alertmanagerPasswordFile: string;
   /** On plain hosts, the path of the supervisors' bearer token; default: `NAME-token`, next to `prometheus.yml`. */
   metricsTokenFile?: string;
+  /** The same for the CA certificate; default: `NAME-ca.crt`. */
+  caFile?: string | undefined;
 }
 
 export const LOCAL_PROMETHEUS_TARGETS: PrometheusTargets = {
@@ -76,7 +78,7 @@ export function renderPrometheusConfig(
           createNodeJob("redis-sentinel", "sentinel", "master_node"),
           supervisorJob,
         ]
-      : createHostJobs(topology, monitoring, targets.metricsTokenFile ?? `${topology.name}-token`);
+      : createHostJobs(topology, monitoring, targets);
   // On plain hosts, each Prometheus notifies its own host's Alertmanager, and all of those use the same address.
   const alertmanager = services.filter(({ kind }) => kind === "alertmanager").slice(0, 1);
   return toYamlWithHeader({
@@ -110,13 +112,15 @@ export function renderPrometheusConfig(
  * Returns the scrape jobs for plain hosts, where each supervisor relays the metrics of its host's exporters. The jobs
  * can be copied into another configuration: their names contain the cluster's name, and they set their own interval.
  */
-function createHostJobs(topology: Topology, monitoring: MonitoringSettings, tokenFile: string) {
-  const { name: cluster, hosts, redis, sentinel } = topology;
+function createHostJobs(topology: Topology, monitoring: MonitoringSettings, targets: PrometheusTargets) {
+  const { name: cluster, hosts, redis, security, sentinel } = topology;
+  const { metricsTokenFile = `${cluster}-token`, caFile = `${cluster}-ca.crt` } = targets;
   const createJob = (job: string, listLabels: (hostName: string) => Record<string, string>[]) => ({
     job_name: `${cluster}-${job}`,
     scrape_interval: formatPromDuration(getScrapeIntervalMs(monitoring)),
     scrape_timeout: formatPromDuration(getScrapeTimeoutMs(monitoring)),
-    authorization: { credentials_file: tokenFile },
+    ...(security.tls !== null && { scheme: "https", tls_config: { ca_file: caFile } }),
+    authorization: { credentials_file: metricsTokenFile },
     static_configs: hosts.flatMap(({ name, address }) =>
       listLabels(name).map((labels) => ({
         targets: [formatHostPort({ host: address, port: monitoring.supervisorPort })],

@@ -123,12 +123,17 @@ describe("console pages without a cluster", () => {
         "/nodes/redis-sentinel-1",
         "/nodes/none",
         "/?range=none",
-        "/memory",
         "/finding/NO_QUORUM",
         "/login",
+        "/memory",
       ];
       for (const path of [...listPaths(built.topology.redis.nodes[0].id), ...otherPaths]) {
         await page.goto(path);
+        if (path === "/memory") {
+          await page.fill("[name=name]", "Anna");
+          await page.fill("[name=password]", "secret");
+          await Promise.all([page.waitForURL(path), page.click("button.primary")]);
+        }
         await expectToFit(page, [390, 820, 1280]);
         for (const colorScheme of ["dark", "light"] as const) {
           await page.emulateMedia({ colorScheme });

@@ -8,6 +8,7 @@ import { withBackgroundLoad } from "../../support/background-load.ts";
 import { runVedetteAsync, runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { useSharedConsole } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
+import { logIn } from "../../support/console-attacks.ts";
 
 // These tests read pages without a login. secured-cluster.test.ts and test/attack/ cover the console with authentication.
 const { getCluster, getConsoleUrl, inspectConsole } = useSharedConsole();
@@ -104,11 +105,13 @@ async function ensureFailedOver(): Promise<void> {
 
 it("shows the history, client errors, backup status and node metrics", async () => {
   await ensureFailedOver();
+  const cookie = await logIn(getCluster(), getConsoleUrl());
   const waitForPage = (path: string, ...patterns: RegExp[]) =>
     waitFor(
       `${patterns.join(" and ")} in ${path}`,
       async () => {
-        const text = await (await fetch(`${getConsoleUrl()}${path}`)).text();
+        const headers = path.endsWith("/memory") ? { cookie } : {};
+        const text = await (await fetch(`${getConsoleUrl()}${path}`, { headers })).text();
         return patterns.every((pattern) => pattern.test(text));
       },
       {

@@ -11,6 +11,7 @@ import { replaceFile } from "../../../state/state-files.ts";
 import type { HttpProxyResolver } from "../../../render/monitoring/alertmanager-config.ts";
 import { isLoopback } from "../../../config/names-and-addresses.ts";
 import { getHttpProxyForUrl } from "../../../config/http-proxy-env.ts";
+import { createStateDir } from "../../../state/state-marker.ts";
 
 /**
  * Throws if a file that a service needs is unreadable. Alertmanager would start without it and only fail at
@@ -52,6 +53,7 @@ export function getGrafanaPassword({ passwordFile }: GrafanaSettings, stateDir: 
  * stored.
  */
 export function getAlertmanagerPassword(stateDir: string): string {
+  createStateDir(stateDir); // `render` generates this password before the first `up`
   return readOrGeneratePassword(getAlertmanagerPasswordFile(stateDir));
 }
 
@@ -65,6 +67,7 @@ export function getAlertmanagerPasswordFile(stateDir: string): string {
  * reset.
  */
 export function getConsolePassword(stateDir: string): string {
+  createStateDir(stateDir); // the console can run before the first `up`
   return readOrGeneratePassword(getConsolePasswordFile(stateDir));
 }
 
