@@ -58,7 +58,7 @@ describe("drill output", () => {
 
       restore: not supported by this version
 
-      shop: 1 of 1 drill passed (write gap at most 10 s, lost writes at most 0)
+      shop: 1 of 1 drill passed (write gap at most 10 s, 0 acknowledged writes lost)
       "
     `);
   });
@@ -66,6 +66,16 @@ describe("drill output", () => {
   it("does not claim limits that a drill was not checked against", () => {
     const unchecked = { id: "writeGap", description: "", expected: "", measured: "28 s", ok: null } as const;
     const suite = createDrillSuiteFixture([createDrillRunFixture({ checks: [unchecked] })]);
-    expect(renderDrillSuite(suite, NO_COLORS)).toMatch(/shop: 1 of 1 drill passed$/m);
+    expect(renderDrillSuite(suite, NO_COLORS)).toMatch(
+      /shop: 1 of 1 drill passed \(0 acknowledged writes lost\)$/m,
+    );
+  });
+
+  it("states the lost writes of a drill that passes despite them", () => {
+    const run = createDrillRunFixture();
+    const suite = createDrillSuiteFixture([{ ...run, writes: { ...run.writes, lost: 2073 } }]);
+    expect(renderDrillSuite(suite, NO_COLORS)).toMatch(
+      /passed \(write gap at most 10 s, 2,?073 acknowledged writes lost\)$/m,
+    );
   });
 });

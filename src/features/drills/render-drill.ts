@@ -11,6 +11,7 @@ import {
 } from "../history/render-events.ts";
 import { alignRight, renderTable, TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
 import type { DrillNodeState } from "../history/role-timeline.ts";
+import { pluralize } from "../../base/units.ts";
 
 /** Renders the available drill scenarios for `vedette drill --list`. */
 export function renderScenarioList(scenarios: readonly DrillScenario[], colors: Colors): string {
@@ -110,12 +111,19 @@ function formatScenarioResult({ ok, skipped }: DrillScenarioResult, colors: Colo
 function formatSuiteResult({ scenarios, ok, cluster, slo }: DrillSuiteResult, colors: Colors): string {
   const run = scenarios.filter((scenario) => scenario.ok !== null);
   const passed = run.filter((scenario) => scenario.ok).length;
-  // A restore drill, for example, passes with a longer gap, and loses the writes since its backup.
-  const hasLimits = run
-    .flatMap(({ runs }) => runs.flatMap(({ checks }) => checks))
-    .every((check) => check.id !== "writeGap" || check.ok !== null);
-  const limits = ` (write gap at most ${slo.writeGapMs / 1000} s, lost writes at most ${slo.lostWrites})`;
-  const text = `${cluster}: ${passed} of ${run.length} ${run.length === 1 ? "drill" : "drills"} passed${hasLimits ? limits : ""}`;
+  const runs = run.flatMap((scenario) => scenario.runs);
+  // A restore drill, for example, passes with a longer gap, and a partition drill with any number of lost writes.
+  const hasGapLimit = runs.every(({ checks }) =>
+    checks.every(({ id, ok }) => id !== "writeGap" || ok !== null),
+  );
+  const lostCounts = runs.map(({ writes }) => writes.lost);
+  const lost = lostCounts.reduce<number>((sum, count) => sum + (count ?? 0), 0);
+  const facts = [
+    ...(ok && hasGapLimit ? [`write gap at most ${slo.writeGapMs / 1000} s`] : []),
+    ...(lostCounts.includes(null) ? [] : [`${pluralize(lost, "acknowledged write")} lost`]),
+  ];
+  const summary = runs.length === 0 || facts.length === 0 ? "" : ` (${facts.join(", ")})`;
+  const text = `${cluster}: ${passed} of ${run.length} ${run.length === 1 ? "drill" : "drills"} passed${summary}`;
   return ok ? colors.green(text) : colors.red(text);
 }
 

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "../../base/clock.ts";
@@ -13,6 +13,7 @@ import { loadTopology } from "../../config/load-topology.ts";
 import { formatLocalHostSuffix, type Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { countSandboxPorts, renderSandboxConfig } from "../../config/sandbox-config.ts";
+import { readUserText } from "../../base/user-files.ts";
 
 /** The size of each node's file system in the disk-full drill, in MB. */
 const SMALL_DISK_MB = 64;
@@ -82,7 +83,7 @@ async function createSandboxContext(
   report: (line: string) => void,
 ) {
   const file = join(dir, "vedette.yaml");
-  const text = topology.file === null ? "" : readFileSync(topology.file, "utf8");
+  const text = topology.file === null ? "" : readUserText(topology.file);
   writeFileSync(file, renderSandboxConfig(text, topology, firstPort, monitored), { mode: 0o600 });
   const copy = loadTopology(file, dir).topology;
   await ensureSecrets(copy, Date.now());

@@ -6,7 +6,7 @@ import { getEventId } from "./loss-decision.ts";
 /** What `vedette lost-writes` shows about one event. `reason` is the incident's message, if there is an incident. */
 export interface LossAnswer extends Pick<
   FailoverEntry,
-  "id" | "at" | "epoch" | "from" | "to" | "answer" | "reason" | "safetyCopy"
+  "id" | "at" | "epoch" | "from" | "to" | "answer" | "reason" | "safetyCopy" | "hasLostDrillWrites"
 > {
   /** The event and `reason`, in one line. */
   summary: string;
@@ -49,6 +49,7 @@ function toAnswer(entry: FailoverEntry, incident: Incident | undefined): LossAns
       ...common,
       answer,
       reason,
+      ...(entry.hasLostDrillWrites === true && { hasLostDrillWrites: true }),
       safetyCopy,
       review,
       summary: `${describeFailover(entry)}: ${reason}`,

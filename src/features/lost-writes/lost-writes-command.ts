@@ -44,6 +44,7 @@ import {
 } from "./stored-commands.ts";
 import { listAnswers, type LossAnswer } from "./list-answers.ts";
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
+import { ignoreFileInGit } from "../../state/git-ignore.ts";
 
 /** The number of closed failovers, and of writes per failover, that the text output shows without an ID. */
 const PREVIEW_COUNT = 20;
@@ -240,6 +241,7 @@ async function exportWrites(
   }
   // The export must survive a power cut, because it is the only copy once the user closes the entry.
   await writeStreamToFile(encodeSources(), file, { flags: "wx", flush: true });
+  ignoreFileInGit(file);
   await syncToDisk(dirname(file));
   io.out(`exported the lost writes to ${file} in RESP format`);
   io.out(
@@ -274,8 +276,9 @@ export function renderEntries(
     const saved = listings.find((each) => each.entry.id === id);
     const isClosed = review === "closed" && saved === undefined && !unreadable.some((each) => each.id === id);
     if (isClosed && index < failovers.length - PREVIEW_COUNT) return [];
+    const label = entry.hasLostDrillWrites === true ? "only a drill's writes lost" : ANSWER_LABELS[answer];
     const lines = [
-      `${colors.bold(id)}: ${ANSWER_LABELS[answer]}${isClosed && answer !== "none" ? " (closed)" : ""}`,
+      `${colors.bold(id)}: ${label}${isClosed && answer !== "none" ? " (closed)" : ""}`,
       ...(saved === undefined ? [summary] : renderSavedWrites(saved, showValues)),
       ...(review === "open" && (isUnlisted || saved?.entry.incompleteReason)
         ? [formatAdvice(adviseComparison(entry))]

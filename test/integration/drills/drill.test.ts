@@ -160,7 +160,7 @@ describe("drill cleanup and preconditions", () => {
 
   it("writes nothing if it could evict application keys", async () => {
     const master = await cluster.getMaster();
-    await cluster.call(master, "CONFIG", "SET", "maxmemory", "3mb");
+    await cluster.call(master, "CONFIG", "SET", "maxmemory", "3mb", "maxmemory-policy", "allkeys-lru");
     try {
       await expect(
         runDrill(
@@ -171,7 +171,7 @@ describe("drill cleanup and preconditions", () => {
         ),
       ).rejects.toThrow(/would evict the application's keys; nothing was written/);
     } finally {
-      await cluster.call(master, "CONFIG", "SET", "maxmemory", "256mb");
+      await cluster.call(master, "CONFIG", "SET", "maxmemory", "256mb", "maxmemory-policy", "noeviction");
     }
   });
 });
