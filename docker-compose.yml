@@ -1,4 +1,5 @@
 # Runs the Redis cluster mymaster in containers. Start it with `vedette up --runtime docker` or plain `docker compose up -d`.
+# It is a 256mb cache that evicts keys (allkeys-lru), without a password.
 # This file and config/docker/ are generated from vedette.yaml by `vedette render --runtime docker`.
 # Edit vedette.yaml instead of these files. See docs/guides/docker.md for details.
 

@@ -1,22 +1,24 @@
 # yaml-language-server: $schema=schema/vedette.schema.json
-# The configuration of one Redis cluster. Uncomment or add keys, and run `vedette up` to apply them.
-# All keys: docs/reference/configuration.md. The JSON Schema for editors: schema/vedette.schema.json. Both are
-# installed with Vedette. `vedette config show` lists the effective values.
+# The cluster that `make up` starts, for trying Vedette: a 256 MB LRU cache without a password.
+# Edit this file, and run `make up` to apply it. All keys: docs/reference/configuration.md.
+# For data that you must keep, start from `vedette init` in another directory instead.
 
-# The data nodes' names: redis-1, redis-2 (numbered), or redis-master, redis-slave-1 (roles). A node keeps its name
-# after a failover. Choose this before the first start.
+# The data nodes are redis-master and redis-slave-1 to redis-slave-3. A node keeps its name after a failover.
 naming: roles
 
-# The cluster's name, for which clients ask the Sentinels. Choose this before the first start.
-# name: mymaster
+# Every user of this host has full access. Without this line, clients need a generated password; on also adds TLS.
+security: off
 
-# ACL users and TLS, with generated passwords and certificates. See docs/guides/security.md.
-# security: on
+# The maxmemory of each node: dev (256mb), small (1gb), medium (4gb) or large (16gb).
+size: dev
+# Evict the least recently used keys when memory is full. Without this line, a full cluster rejects writes.
+profile: cache
 
-# The maxmemory of each node: dev (256mb, the default), small (1gb), medium (4gb) or large (16gb).
-# size: small
-# Never evict keys. By default, the cluster is a cache.
-# profile: store
+monitoring:
+  # A cache is meant to be full, so it has these alerts only if the file names them.
+  alerts: { RedisMemoryHigh: on, RedisMemoryFillingUp: on, RedisEvicting: on }
+  # Send alerts to a receiver. See docs/guides/monitoring.md.
+  # alertmanager: { webhook: "https://example.com/alerts" }
 
 # The number of replicas, the first port, and any redis.conf directives.
 # redis: { replicas: 3, port: 6379, config: { appendfsync: everysec } }
@@ -28,6 +30,3 @@ naming: roles
 
 # Create a backup every night. See docs/guides/backups.md.
 # backup: { schedule: "0 2 * * *" }
-
-# Send alerts to a receiver. See docs/guides/monitoring.md.
-# monitoring: { alertmanager: { webhook: "https://example.com/alerts" } }

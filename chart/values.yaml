@@ -369,9 +369,9 @@ containerSecurityContext:
   capabilities: { drop: [ALL] }
   readOnlyRootFilesystem: true
 
-# -- `soft` prefers a separate Kubernetes node for each data node and for each Sentinel, and `hard` requires it. Both
-# prefer separate zones.
-podAntiAffinity: soft
+# -- `spread` puts two data nodes, or two Sentinels, on one Kubernetes node only if every other node has one. `hard` never
+# does, and `soft` only prefers separate nodes. All prefer separate zones.
+podAntiAffinity: spread
 # -- The affinity of all pods. If it contains `podAntiAffinity`, that replaces the rules from the value above.
 affinity: {}
 # -- The node selector of all pods.

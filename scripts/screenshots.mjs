@@ -5,7 +5,7 @@
 // Requires chromium, vhs (https://github.com/charmbracelet/vhs), ttyd and ffmpeg on PATH. The last three are in
 // conda-forge.
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,7 +20,7 @@ const VIEWPORT = { width: 1280, height: 900 };
 const MARGIN_PX = 14;
 const CONFIG = `name: shop
 naming: numbered
-profile: store
+security: off
 monitoring: off
 backup: { schedule: "0 2 * * *" }
 `;
@@ -70,6 +70,12 @@ async function captureMemory(page) {
   repeatOnMaster(60_000, "redis.call('SET', 'session:' .. redis.sha1hex(i), ('s'):rep(500), 'EX', 86400)");
   repeatOnMaster(30_000, "redis.call('HSET', 'cart:' .. i .. ':items', 'sku', ('c'):rep(300))");
   await page.goto("http://127.0.0.1:6500/memory");
+  await page.fill("[name=name]", "operator");
+  await page.fill(
+    "[name=password]",
+    readFileSync(join(dir, ".vedette/shop/console/password"), "utf8").trim(),
+  );
+  await page.click("button.primary");
   for (let seconds = 0; seconds < 240; seconds += 2) {
     repeatOnMaster(700, "redis.call('RPUSH', 'queue:mailers', ('j'):rep(1000))");
     await sleep(2_000);

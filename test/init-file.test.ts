@@ -13,10 +13,12 @@ import { parseMarkdownPage } from "./markdown.ts";
 import { readRepoFile, repoFiles } from "./repo-files.ts";
 import { createSilentIo } from "./support/cli.ts";
 import { listTopologyProblems, parseTestTopology } from "./support/topology-text.ts";
-import { expectGeneratedFile } from "./generated-file.ts";
+import { getDirectiveValue } from "../src/config/topology.ts";
+import { buildAlertRules } from "../src/render/monitoring/alert-rules.ts";
+import { ALERT_NAMES } from "../src/config/settings/alert-defaults.ts";
 
-const PLAIN = renderConfigTemplate({ schemaPath: null, naming: "numbered", isSecured: false });
-const SECURED = renderConfigTemplate({ schemaPath: null, naming: "numbered", isSecured: true });
+const PLAIN = renderConfigTemplate({ schemaPath: null, naming: "numbered", security: "default" });
+const SECURED = renderConfigTemplate({ schemaPath: null, naming: "numbered", security: "on" });
 const HOSTS = renderHostsConfigTemplate(null);
 
 /** Matches the files of Prometheus, Kubernetes, cloud-init and Ansible. Every other YAML block is Vedette's. */
@@ -71,6 +73,7 @@ it.each([
   ["default", PLAIN],
   ["secured", SECURED],
   ["hosts", HOSTS],
+  ["checkout's", readRepoFile("vedette.yaml")],
 ])("keeps the %s file short, and valid with one or all of its examples uncommented", (_, text) => {
   const example = /^( *)# ([a-z]\w*: .*)$/gm;
   const examples = [...text.matchAll(example)];
@@ -88,13 +91,15 @@ it("changes only the node names, and in the secured file what `security: on` cha
   );
 });
 
-it("keeps the default names in the checkout's own file, for `make connect-slave-1`", async () => {
-  const text = renderConfigTemplate({
-    schemaPath: "schema/vedette.schema.json",
-    naming: "roles",
-    isSecured: false,
-  });
-  await expectGeneratedFile("vedette.yaml", text);
+it("declares the checkout's own cluster as a 256 MB LRU cache without a password, with the names of the make targets", () => {
+  const { topology } = parseTestTopology(readRepoFile("vedette.yaml"));
+  const [master] = topology.redis.nodes;
+  expect(master.id).toBe("redis-master");
+  expect(getDirectiveValue(master, "maxmemory")).toBe("256mb");
+  expect(getDirectiveValue(master, "maxmemory-policy")).toBe("allkeys-lru");
+  expect(topology).toMatchObject({ durability: "async", security: { auth: "off" } });
+  const alerts = buildAlertRules(topology, topology.monitoring!).map(({ alert }) => alert);
+  expect(alerts.toSorted()).toEqual(ALERT_NAMES.toSorted());
 });
 
 it.each([

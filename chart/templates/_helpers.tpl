@@ -129,7 +129,7 @@ password
 {{- $exponent := get (dict "k" 1 "m" 2 "g" 3 "t" 4) (trunc 1 $unit) | default 0 }}
 {{- $bytes := trimSuffix $unit $text | trim | float64 }}
 {{- range until $exponent }}
-{{- $bytes = mulf $bytes (eq (len $unit) 2 | ternary 1024 1000) }}
+{{- $bytes = mulf $bytes (ge (len $unit) 2 | ternary 1024 1000) }}
 {{- end }}
 {{- int64 $bytes }}
 {{- end }}

@@ -76,7 +76,13 @@ affinity:
       - weight: 50
         podAffinityTerm: {{ toJson $byZone }}
   {{- end }}
-{{- with $all.topologySpreadConstraints }}
+{{- $constraints := $all.topologySpreadConstraints | default list }}
+{{- $hasHostRule := or (hasKey $affinity "podAntiAffinity") (toJson $constraints | contains $byHost.topologyKey) }}
+{{- /* Only nodes that could run the pod count, so a cluster with one node works, and so does a drain. */}}
+{{- if and (eq $all.podAntiAffinity "spread") (not .mayShareHost) (not $hasHostRule) }}
+{{- $constraints = append $constraints (dict "maxSkew" 1 "topologyKey" $byHost.topologyKey "whenUnsatisfiable" "DoNotSchedule" "nodeTaintsPolicy" "Honor") }}
+{{- end }}
+{{- with $constraints }}
 {{- $own := dict "labelSelector" (dict "matchLabels" (include "vedette.selectorLabels" $ | fromYaml)) }}
 topologySpreadConstraints:
   {{- range . }}

@@ -1,6 +1,6 @@
 {{/*
 Returns the changes to an existing cluster that cannot work, as a JSON list of messages. These checks need `lookup`, so they
-do not run for `helm rollback`, `helm template` or Argo CD. Except for the name and the durability, they only refuse earlier: without them,
+do not run for `helm rollback`, `helm template` or Argo CD. Except for the name, the defaults and the durability, they only refuse earlier: without them,
 the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peers.ts, assets/lib/pod-termination.sh).
 */}}
 {{- define "vedette.upgradeErrors" -}}
@@ -66,12 +66,36 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 {{- end }}
 
+{{- /* These rules follow src/config/changed-defaults.ts. */}}
+{{- if and $deployed (lt (dig "metadata" "annotations" "vedette.io/defaults" "1" $configMap | int) 2) }}
+{{- $profiles := toJson $desired.profile }}
+{{- $directives := ($desired.redis | default dict).config | default dict }}
+{{- $isCache := contains `"cache"` $profiles }}
+{{- if not (or $isCache (contains `"store"` $profiles) (hasKey $directives "maxmemory-policy")) }}
+{{- $errors = append $errors "config.profile: the default has changed, so a full cluster would reject writes instead of evicting keys. To keep the previous behavior, add `--set config.profile=cache`. To accept the new one, add `--set config.redis.config.maxmemory-policy=noeviction`" }}
+{{- end }}
+{{- if and (not $desired.durability) (not $isCache) (ge (int .Values.replica.replicas) 2) (eq (include "vedette.durability" .) "fenced") }}
+{{- $errors = append $errors "config.durability: the default has changed, so a master would reject writes within 4 s of losing its last replica. To keep the previous behavior, add `--set config.durability=async`. To accept the new one, add `--set config.durability=fenced`" }}
+{{- end }}
+{{- range $component := ternary (list "redis" "sentinel") list (eq .Values.podAntiAffinity "spread") }}
+{{- $hosts := list }}
+{{- range lookup "apps/v1" "StatefulSet" $namespace (printf "%s-%s" $name $component) | dig "spec" "replicas" 0 | int | until }}
+{{- $hosts = append $hosts (lookup "v1" "Pod" $namespace (printf "%s-%s-%d" $name $component .) | dig "spec" "nodeName" "") | compact }}
+{{- end }}
+{{- if ne (len $hosts) (uniq $hosts | len) }}
+{{- $errors = append $errors "podAntiAffinity: the default has changed to `spread`, but pods share a Kubernetes node, and their volumes may be unable to leave it. Add `--set podAntiAffinity=soft`, which keeps the previous behavior; a later upgrade can change it" | uniq }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- /* An operator removes the annotation to accept a lower level. */}}
 {{- $ranks := dict "async" 0 "fenced" 1 "confirmed" 2 }}
 {{- $applied := dig "metadata" "annotations" "vedette.io/durability" "async" $configMap }}
 {{- $durability := include "vedette.durability" . }}
-{{- if lt (get $ranks $durability | int) (get $ranks $applied | int) }}
-{{- $errors = append $errors (printf "config.durability: the durability would drop from %s to %s, so a failover could lose more writes. Restore that value or the profile `store`. To accept the risk, first run `kubectl -n %s annotate configmap %s-topology vedette.io/durability-`" $applied $durability $namespace $name) }}
+{{- $isScaledDown := and (ge (dig "redis" "replicas" 2 $deployed | int) 2) (lt (int .Values.replica.replicas) 2) }}
+{{- $losesDefaultFence := and $isScaledDown (eq $applied "fenced") (not $desired.durability) }}
+{{- if and (lt (get $ranks $durability | int) (get $ranks $applied | int)) (not $losesDefaultFence) }}
+{{- $errors = append $errors (printf "config.durability: the durability would drop from %s to %s, so a failover could lose more writes. Restore that value or the profile. To accept the risk, first run `kubectl -n %s annotate configmap %s-topology vedette.io/durability-`" $applied $durability $namespace $name) }}
 {{- end }}
 
 {{- if $deployed }}
@@ -174,7 +198,7 @@ size, config.profile or config.redis: the new maxmemory or maxmemory-policy coul
 {{- $redis := .file.redis | default dict }}
 {{- $override := get ($redis.nodes | default dict) .node | default dict }}
 {{- $directives := merge dict ($override.config | default dict) ($redis.config | default dict) }}
-{{- $defaultPolicy := toJson .file.profile | contains `"store"` | ternary "noeviction" "allkeys-lru" }}
+{{- $defaultPolicy := toJson .file.profile | contains `"cache"` | ternary "allkeys-lru" "noeviction" }}
 {{- $limit := include "vedette.maxmemory" (dict "Values" (dict "size" (.file.size | default "dev") "config" (dict "redis" (dict "config" ($redis.config | default dict))))) }}
 {{- dict "limit" $limit "policy" (dig "maxmemory-policy" $defaultPolicy $directives | toString | lower) | toJson }}
 {{- end }}
@@ -183,7 +207,10 @@ size, config.profile or config.redis: the new maxmemory or maxmemory-policy coul
 {{- define "vedette.durability" -}}
 {{- $config := include "vedette.configFile" . | fromYaml }}
 {{- $directives := ($config.redis | default dict).config | default dict }}
-{{- $minReplicas := dig "min-replicas-to-write" (toJson $config.profile | contains `"store"` | ternary 1 0) $directives | int }}
+{{- $profiles := toJson $config.profile }}
+{{- $replicas := dig "replicas" 2 ($config.redis | default dict) | int }}
+{{- $isFencedByDefault := and (not $config.durability) (not (contains `"cache"` $profiles)) (ge $replicas 2) }}
+{{- $minReplicas := dig "min-replicas-to-write" (or $isFencedByDefault (contains `"store"` $profiles) | ternary 1 0) $directives | int }}
 {{- $isFenced := and $minReplicas (dig "min-replicas-max-lag" 10 $directives | int) }}
 {{- $level := $config.durability | default "async" }}
 {{- if and (eq $level "async") $isFenced }}fenced{{ else }}{{ $level }}{{ end }}

@@ -1,5 +1,5 @@
 {{- /* Helm keeps this ConfigMap on uninstall, so that the next release can be checked against it. */}}
-{{- $annotations := dict "helm.sh/resource-policy" "keep" "vedette.io/server-image" (include "vedette.serverImage" .) "vedette.io/durability" (include "vedette.durability" .) }}
+{{- $annotations := dict "helm.sh/resource-policy" "keep" "vedette.io/server-image" (include "vedette.serverImage" .) "vedette.io/defaults" "2" "vedette.io/durability" (include "vedette.durability" .) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -4,16 +4,15 @@ Applies `metrics.alerts` and the cluster's size to the rules in files/alerts.yam
 {{- if and .Values.metrics.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") }}
 {{- $file := .Files.Get "files/alerts.yaml" | fromYaml }}
 {{- $replicas := int .Values.replica.replicas }}
-{{- $defaultPolicy := dig "profile" "" .Values.config | toString | contains "store" | ternary "noeviction" "allkeys-lru" }}
+{{- $defaultPolicy := toJson .Values.config.profile | contains `"cache"` | ternary "allkeys-lru" "noeviction" }}
 {{- $isCache := dig "redis" "config" "maxmemory-policy" $defaultPolicy .Values.config | hasPrefix "allkeys-" }}
-{{- /* As in isCacheByDesign (src/config/topology.ts). `vedette up` puts defaults into `config`, so only the file shows a choice. */}}
-{{- $written := include "vedette.configFile" . | fromYaml }}
-{{- $directives := ($written.redis | default dict).config | default dict }}
-{{- $isCacheByDesign := and $isCache (or (hasKey $directives "maxmemory-policy") (toJson $written.profile | contains `"cache"`)) }}
+{{- /* `vedette up` puts defaults into `metrics.alerts`, so only the file shows which alerts the user has named. */}}
+{{- $monitoring := (include "vedette.configFile" . | fromYaml).monitoring }}
+{{- $named := kindIs "map" $monitoring | ternary $monitoring dict | dig "alerts" dict | default dict }}
 {{- $rules := $file.recordingRules }}
 {{- range $file.alerts }}
 {{- $setting := get ($.Values.metrics.alerts | default dict) .rule.alert }}
-{{- if not (or (has (toString $setting) (list "off" "false")) (and .requiresReplicas (eq $replicas 0)) (and .omittedForCache $isCacheByDesign)) }}
+{{- if not (or (has (toString $setting) (list "off" "false")) (and .requiresReplicas (eq $replicas 0)) (and .omittedForCache $isCache (not (hasKey $named .rule.alert)))) }}
 {{- $overrides := kindIs "map" $setting | ternary $setting dict }}
 {{- if contains "." ($overrides.for | default "") }}
 {{- fail (printf "metrics.alerts.%s.for: Prometheus does not accept fractions such as %s. Use a smaller unit" .rule.alert $overrides.for) }}

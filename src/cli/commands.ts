@@ -297,9 +297,9 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
       ["-o, --out <path>", "output file (default vedette.yaml)"],
       [
         "--security <mode>",
-        "on: generate users, passwords and TLS certificates; off (default): for local access only",
+        "on: add TLS to the generated passwords; off: no password, for local access only",
       ],
-      ["--profile <name>", "cache (default): evict keys when memory is full; store: never evict keys"],
+      ["--profile <name>", "cache: evict keys when memory is full; store: never evict keys, as by default"],
       ["--force", "overwrite an existing file (not with --production)"],
       ["--production", "write a complete file for Linux hosts or Kubernetes, and ask for the values below"],
       ["--name <name>", "with --production: the cluster's name"],

@@ -22,6 +22,8 @@ import { isOnWorkstation, type Topology, type RuntimeKind } from "../config/topo
 import type { Invocation } from "../terminal/command.ts";
 import { createUnsupportedOnKubernetesError } from "../features/kubernetes/pod-exec.ts";
 import { loadTopologyFromOptions } from "../terminal/select-topology.ts";
+import { assertChangedDefaultsChosen } from "../config/changed-defaults.ts";
+import { getComposeDefaultsVersion } from "../render/compose/compose-file.ts";
 
 /**
  * Implements `vedette render`: writes the Redis configuration or Compose files, or prints the Kubernetes
@@ -86,6 +88,8 @@ async function writeComposeFiles(topology: Topology, invocation: Invocation): Pr
   });
   const paths = getStatePaths(topology);
   if (readStateDirMarker(paths) !== null) assertStateDirUsable(topology, paths);
+  const previous = readText(join(options.out ?? topology.baseDir, "docker-compose.yml"));
+  assertChangedDefaultsChosen(topology, getComposeDefaultsVersion(previous ?? ""));
   checkRenderedImage(topology, invocation);
   if (!options.dryRun) await writeMountedSecrets(topology);
   writeFiles(topology.baseDir, files, invocation);

@@ -17,10 +17,16 @@ import type { NodeId } from "../config/topology.ts";
 import { ObservedCluster } from "./observed-cluster.ts";
 
 /**
- * Sentinel timings for tests. They are shorter than in production because a test waits for every failover.
- * With Sentinel's default `INFO` period, `settled` would take 10 s after every change.
+ * The Sentinel timings are shorter than in production because a test waits for every failover. With Sentinel's default
+ * `INFO` period, `settled` would take 10 s after every change. A test cluster holds no real data, so any client can
+ * connect, and a test may kill all replicas.
  */
-const TEST_DEFAULTS = { "sentinel.downAfter": "1500ms", "sentinel.periods.info": "500ms" };
+const TEST_DEFAULTS = {
+  "sentinel.downAfter": "1500ms",
+  "sentinel.periods.info": "500ms",
+  security: "off",
+  durability: "async",
+};
 
 export interface StartOptions {
   /**

@@ -52,7 +52,7 @@ export interface ClusterDiagnostics {
    * in containers.
    */
   serverPath: string | null;
-  areServersRunAsRoot: boolean;
+  areNodesRunAsRoot: boolean;
 }
 
 /** The access that the running processes actually allow, regardless of the configuration file. */

@@ -16,7 +16,13 @@ const MASTER: MasterMemory = {
   evictionPolicy: "noeviction",
   keys: { db0: 4000, db1: 346 },
 };
-const parse = (yaml: string) => parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml").topology;
+/** Parses the file of a cache, unless it names another profile. */
+const parse = (yaml: string) =>
+  parseTopology(
+    yaml.includes("profile:") ? yaml : `profile: cache\n${yaml}`,
+    "/srv/vedette.yaml",
+    "vedette.yaml",
+  ).topology;
 const describeEdit = (from: string, to: string, master: MasterMemory | null) =>
   describeEviction(listMemoryChanges(parse(from), parse(to)), master);
 

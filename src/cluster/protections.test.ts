@@ -17,7 +17,7 @@ it.each([
   ["", "monitoring: { alerts: { RedisNoMaster: off } }", /: the alert RedisNoMaster$/],
   ["backup: { schedule: '0 2 * * *', pointInTime: true }", "", /scheduled backups.*point-in-time recovery/],
   ["backup: { s3: { url: 's3://bucket' } }", "", /backups in S3/],
-  ["security: on", "", /authentication.*TLS/],
+  ["security: on", "security: off", /authentication.*TLS/],
   ["", "redis: { replicas: 0 }", /a replica that can be promoted/],
   ["", "redis: { config: { appendonly: no } }", /the AOF/],
   ["", "failover: { onCrash: off }", /failover after a crash/],

@@ -97,7 +97,7 @@ describe("a user from security.users", () => {
   );
 
   it("requires ACL authentication", () => {
-    expect(listTopologyProblems(`security: { users: { ${BILLING} } }`)).toEqual([
+    expect(listTopologyProblems(`security: { auth: off, users: { ${BILLING} } }`)).toEqual([
       expect.stringContaining("security.users: requires auth: acl"),
     ]);
   });

@@ -3,13 +3,14 @@ import type { NAMING_SCHEMES } from "./names-and-addresses.ts";
 import { deriveDistinctHostNames } from "./settings/host-settings.ts";
 import type { RuntimeKind } from "./topology.ts";
 
+type ProfileChoice = "default" | "cache" | "store";
+
 interface TemplateOptions {
   /** The path of the JSON Schema for editors, relative to the configuration file; null if there is no portable one. */
   schemaPath: string | null;
   naming: (typeof NAMING_SCHEMES)[number];
-  isSecured: boolean;
-  /** True sets `profile: store`. A cache needs no key, because it is the default. */
-  isStore?: boolean;
+  security: "default" | "on" | "off";
+  profile?: ProfileChoice;
   runtime?: RuntimeKind | undefined;
 }
 
@@ -22,8 +23,8 @@ interface TemplateOptions {
 export function renderConfigTemplate({
   schemaPath,
   naming,
-  isSecured,
-  isStore = false,
+  security,
+  profile = "default",
   runtime,
 }: TemplateOptions): string {
   return `${renderHeader(schemaPath)}
@@ -33,10 +34,10 @@ naming: ${naming}
 
 ${NAME_EXAMPLE}
 
-# ACL users and TLS, with generated passwords and certificates. See docs/guides/security.md.
-${isSecured ? SECURITY_SECTION : "# security: on"}
+# By default, clients need a generated password. on adds TLS, and off lets every local user in. See docs/guides/security.md.
+${security === "on" ? SECURITY_SECTION : security === "off" ? "security: off" : "# security: on"}
 
-${renderDataSettings(isStore)}
+${renderDataSettings(profile)}
 
 # The number of replicas, the first port, and any redis.conf directives.
 # redis: { replicas: 3, port: 6379, config: { appendfsync: everysec } }
@@ -54,7 +55,10 @@ ${runtime === undefined ? RUNTIME_EXAMPLE : `# Where the nodes run.\nruntime: ${
 }
 
 /** Returns the configuration file that `vedette init --runtime hosts` writes. */
-export function renderHostsConfigTemplate(schemaPath: string | null, isStore = false): string {
+export function renderHostsConfigTemplate(
+  schemaPath: string | null,
+  profile: ProfileChoice = "default",
+): string {
   return `${renderHeader(schemaPath)}
 ${NAME_EXAMPLE}
 
@@ -67,7 +71,7 @@ hosts:
 # The SSH configuration file for reaching the hosts. By default, ssh reads ~/.ssh/config.
 # sshConfig: ssh_config
 
-${renderDataSettings(isStore)}
+${renderDataSettings(profile)}
 `;
 }
 
@@ -178,8 +182,8 @@ security:
   # clientCertificates: required`;
 
 const renderDataSettings = (
-  isStore: boolean,
+  profile: ProfileChoice,
 ) => `# The maxmemory of each node: dev (256mb, the default), small (1gb), medium (4gb) or large (16gb).
 # size: small
-# Never evict keys. By default, the cluster is a cache.
-${isStore ? "" : "# "}profile: store`;
+# By default, a full cluster rejects writes. A cache evicts the least recently used keys instead.
+${profile === "default" ? "# profile: cache" : `profile: ${profile}`}`;

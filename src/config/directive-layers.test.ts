@@ -52,7 +52,7 @@ describe("directives", () => {
     ],
     ["replica-priority: high", "3:23 redis.config.replica-priority: must be an integer without a unit"],
     [
-      "user: [app on nopass, default on nopass ~* &* +@all -@dangerous]",
+      "user: [web on nopass, default on nopass ~* &* +@all -@dangerous]",
       "3:11 redis.config.user: must not change the default user, which security.auth controls; use a different",
     ],
     ["user: app on >hunter2 ~*", "3:11 redis.config.user: contains a plaintext password; use its SHA-256"],
@@ -97,10 +97,10 @@ describe("directives", () => {
     ],
     ['save: ""', "save", [[""]]],
     [
-      "user: [app on nopass ~* +@read, 'ops on #ab \"~a b\"']",
+      "user: [web on nopass ~* +@read, 'ops on #ab \"~a b\"']",
       "user",
       [
-        ["app", "on", "nopass", "~*", "+@read"],
+        ["web", "on", "nopass", "~*", "+@read"],
         ["ops", "on", "#ab", "~a b"],
       ],
     ],

@@ -13,7 +13,7 @@ import type { ConfigProblemCollector } from "./config-problems.ts";
 import { formatSize, parseSize } from "../base/units.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
 import { getPointInTimeDirectives } from "./settings/backup-settings.ts";
-import { getDurabilityDirectives } from "./settings/durability.ts";
+import { getDurabilityDirectives, type Durability } from "./settings/durability.ts";
 
 /**
  * The lines of one directive and their origin. When layers are merged, a later layer's entry replaces all
@@ -36,8 +36,8 @@ export function createBuiltInDirectiveLayer(directives: DirectiveSet, origin: Se
  * Returns the built-in layers that apply to every data node below `redis.config`, lowest precedence first.
  */
 export function listBuiltInRedisLayers(
-  { size, profile, durability, backup, hosts }: ClusterSettings,
-  replicas: number,
+  { size, profile, backup, hosts }: ClusterSettings,
+  { replicas, durability }: { replicas: number; durability: Durability },
   problems: ConfigProblemCollector,
 ): DirectiveLayer[] {
   const profiles: TuningProfileName[] = [profile ?? []].flat();
@@ -56,7 +56,7 @@ export function listBuiltInRedisLayers(
     ...profiles.map((name) =>
       createBuiltInDirectiveLayer(PROFILE_DIRECTIVES[name], { from: "profile", name }),
     ),
-    // Durability overrides the profiles: `store` requires one replica, but an explicit durability level may
+    // Durability overrides the profiles: `store` requires one replica, but a durability level may
     // require more.
     createBuiltInDirectiveLayer(getDurabilityDirectives(durability, replicas, hosts.length > 0), {
       from: "durability",

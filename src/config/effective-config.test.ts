@@ -58,7 +58,7 @@ durability: fenced
     const origins = new Set(
       listEffectiveSettings(loadTopology(null, "/x")).map((r) => r.origin.split(":")[0]),
     );
-    expect(origins).toEqual(new Set(["default", "derived"]));
+    expect(origins).toEqual(new Set(["default", "derived", "durability fenced"]));
   });
 });
 

@@ -38,7 +38,7 @@ it("applies included directives over the defaults and under the directives in ve
     "# a comment\nappendonly no\nsave 60 1\nsave 10 9\nmaxmemory 5mb\nmaxmemory 6mb\ninclude deeper.conf\n",
   );
   const { topology } = load(
-    "redis: { config: { include: base.conf, maxmemory: 1gb, user: app on nopass }, nodes: { redis-master: { config: { hz: 30 } } } }",
+    "security: off\nredis: { config: { include: base.conf, maxmemory: 1gb, user: app on nopass }, nodes: { redis-master: { config: { hz: 30 } } } }",
   );
   const [master, replica] = topology.redis.nodes;
   expect(master.appendOnly).toBe(false);

@@ -45,7 +45,8 @@ describe("defaults", () => {
       production: false,
       stateDir: "/nowhere/.vedette/mymaster",
       backup: { dir: "/nowhere/backups" },
-      security: { auth: "off", password: null, tls: null },
+      durability: "fenced",
+      security: { auth: "acl", password: { from: "generated" }, tls: null },
       supervisor: { restarts: 5, windowMs: 60_000 },
       logs: { maxBytes: 10_485_760, keep: 5 },
     });
@@ -57,12 +58,12 @@ describe("defaults", () => {
       expect(getLines(node, "appendonly")).toEqual(["yes"]);
       expect(getLines(node, "appendfsync")).toEqual(["everysec"]);
       expect(getLines(node, "maxmemory")).toEqual(["256mb"]);
-      expect(getLines(node, "maxmemory-policy")).toEqual(["allkeys-lru"]);
+      expect(getLines(node, "maxmemory-policy")).toEqual(["noeviction"]);
       expect(getLines(node, "repl-backlog-size")).toEqual(["64mb"]);
       expect(getLines(node, "repl-diskless-sync-max-replicas")).toEqual(["3"]);
       expect(node).toMatchObject({
         priority: 100,
-        minReplicas: { toWrite: 0, maxLag: 10 },
+        minReplicas: { toWrite: 1, maxLag: 3 },
         appendOnly: true,
       });
       expect(node.dataDir).toBe(`/nowhere/.vedette/mymaster/redis/${node.id}/data`);
@@ -91,18 +92,24 @@ redis:
     expect(getLines(getRedisNode(topology, "redis-master"), "maxmemory-policy")).toEqual(["noeviction"]);
     expect(getRedisNode(topology, "redis-slave-1")).toMatchObject({
       priority: 50,
-      minReplicas: { toWrite: 1, maxLag: 10 },
+      minReplicas: { toWrite: 1, maxLag: 3 },
     });
     expect(getRedisNode(topology, "redis-slave-2")).toMatchObject({
       priority: 0,
-      minReplicas: { toWrite: 0, maxLag: 10 },
+      minReplicas: { toWrite: 0, maxLag: 3 },
       appendOnly: false,
     });
   });
 
   it.each<[string, string, string]>([
-    ["", "0", "10"],
-    ["profile: store", "1", "10"],
+    ["", "1", "3"],
+    ["profile: read-heavy", "1", "3"],
+    ["redis: { config: { maxmemory-policy: allkeys-lru } }", "1", "3"],
+    ["profile: [cache, read-heavy]", "0", "10"],
+    ["redis: { replicas: 1 }", "0", "10"],
+    ["redis: { config: { min-replicas-to-write: 0 } }", "0", "3"],
+    ["durability: async", "0", "10"],
+    ["profile: store", "1", "3"],
     ["durability: async\nprofile: store", "1", "10"],
     ["durability: fenced", "1", "3"],
     ["durability: fenced\nprofile: store", "1", "3"],

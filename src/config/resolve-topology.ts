@@ -63,6 +63,7 @@ import { resolveSecretPaths } from "./settings/security-settings.ts";
 import { ROOT_SECTION, RUNTIME_KINDS, type ClusterSettings } from "./settings/cluster-settings.ts";
 import { addDiscoveryUsers, expandDefaultCommands, toUserDirective } from "./additional-users.ts";
 import { getServerDir } from "./server-user.ts";
+import { getDefaultDurability, type Durability } from "./settings/durability.ts";
 
 /**
  * Resolves the contents of a configuration file into a topology by applying defaults, sizes, profiles, units
@@ -137,6 +138,7 @@ class TopologyResolver {
   readonly #hosts: ClusterHost[];
   /** The absolute path of the cluster's state directory. */
   readonly #stateDir: string;
+  readonly #durability: Durability;
 
   constructor(
     raw: RawConfig,
@@ -167,6 +169,8 @@ class TopologyResolver {
       this.#values.addPresets(counts, { from: "derived", reason: "one per host" });
     }
     this.#redis = REDIS_SECTION.read(raw.redis, "redis", this.#values);
+    const { durability, profile } = this.#settings;
+    this.#durability = durability ?? getDefaultDurability([profile ?? []].flat(), this.#redis.replicas);
     if (this.#settings.failover.detection === "fast")
       this.#values.addPresets(getFastFailoverTiming(this.#redis.replicas), {
         from: "failover.detection",
@@ -177,6 +181,11 @@ class TopologyResolver {
 
   resolve(): ResolvedTopology {
     const { security, ...settings } = this.#settings;
+    const nodes = this.#resolveNodes();
+    // A `min-replicas-*` directive of 0 in the file gives up the default fence.
+    const isUnfenced = nodes.redis.nodes.some(
+      ({ minReplicas }) => minReplicas.toWrite * minReplicas.maxLag === 0,
+    );
     // Support bundles show the fields in this order.
     const topology: Topology = {
       name: settings.name,
@@ -193,7 +202,11 @@ class TopologyResolver {
       docker: settings.docker,
       kubernetes: settings.kubernetes,
       production: settings.production,
-      durability: settings.durability,
+      durability: settings.durability ?? (isUnfenced ? "async" : this.#durability),
+      usesDefault: {
+        auth: security.auth === "acl" && this.#values.origins.get("security.auth")?.from === "default",
+        durability: settings.durability === null,
+      },
       failover: settings.failover,
       file: this.#file,
       baseDir: this.#sources.baseDir,
@@ -202,7 +215,7 @@ class TopologyResolver {
       proxy: settings.proxy,
       console: settings.console,
       monitoring: settings.monitoring,
-      ...this.#resolveNodes(),
+      ...nodes,
       security: CONVENTIONS[settings.runtime].resolveSecurity(security, this.#stateDir, settings),
       supervisor: settings.supervisor,
       logs: settings.logs,
@@ -244,7 +257,11 @@ class TopologyResolver {
   #resolveRedisNodes(): [RedisNode, ...RedisNode[]] {
     const { replicas, nodes: overrides } = this.#redis;
     const common = [
-      ...listBuiltInRedisLayers(this.#settings, replicas, this.#sources.problems),
+      ...listBuiltInRedisLayers(
+        this.#settings,
+        { replicas, durability: this.#durability },
+        this.#sources.problems,
+      ),
       readDirectiveLayer("redis", "redis.config", this.#redis.config, this.#sources),
     ];
     const ids =

@@ -179,10 +179,11 @@ function createMonitoringSection(
  */
 function createAlertSection(name: AlertName, settings: MonitoringSettings["alerts"][AlertName]): unknown {
   if (settings === null) return "off";
-  const { forMs, threshold } = settings;
+  const { forMs, threshold, isExplicit } = settings;
+  const isDuration = name === "RedisReplicaUnresponsive";
+  if (!isExplicit && !isDuration) return null;
   const forOverride = forMs === ALERT_DEFAULTS[name].forMs ? {} : { for: `${forMs}ms` };
   if (threshold === null) return forOverride;
-  const isDuration = name === "RedisReplicaUnresponsive";
   return {
     ...forOverride,
     threshold: isDuration

@@ -5,6 +5,7 @@ import type { SettingOrigin } from "./value-resolver.ts";
 import { parseSize } from "../base/units.ts";
 import type { SentinelSettings } from "./settings/node-settings.ts";
 import { RUNTIME_TRAITS } from "./runtime-traits.ts";
+import type { Durability } from "./settings/durability.ts";
 
 /**
  * The topology: the desired state of a cluster after defaults, profiles and units have been resolved.
@@ -82,7 +83,7 @@ export type ClusterNode = RedisNode | SentinelNode;
 export type RuntimeKind = ClusterSettings["runtime"];
 
 /** The settings that are resolved into the nodes, and so are not copied to the topology. */
-type AbsorbedSettingKey = "naming" | "profile" | "size" | "bind" | "announce" | "agentPort";
+type AbsorbedSettingKey = "naming" | "profile" | "size" | "bind" | "announce" | "agentPort" | "durability";
 
 /**
  * A cluster's resolved configuration: the top-level `ClusterSettings` and the values derived from them. A
@@ -91,6 +92,9 @@ type AbsorbedSettingKey = "naming" | "profile" | "size" | "bind" | "announce" | 
 export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
   /** True if the file does not set `images.redis`, so that a new version of Vedette can change it. */
   usesDefaultImage?: boolean;
+  durability: Durability;
+  /** Which of these settings the file leaves to the general default. */
+  usesDefault: { auth: boolean; durability: boolean };
   /** Absolute path of vedette.yaml, or null for the built-in defaults. */
   file: string | null;
   /** The absolute directory against which relative paths in the configuration file are resolved. */
@@ -135,15 +139,9 @@ export function getDirectiveValue({ directives }: NodeWithDirectives, directive:
   return directives.findLast(({ name }) => name === directive)?.args[0];
 }
 
-/**
- * Returns true if the configuration chooses an `allkeys-*` policy, as `profile: cache` does. Such a cluster is meant to be
- * full. The default policy evicts keys too, but says nothing about the data.
- */
+/** Returns true if the configuration chooses an `allkeys-*` policy, as `profile: cache` does. Such a cluster is meant to be full. */
 export function isCacheByDesign({ redis }: Topology): boolean {
-  return redis.nodes.every(({ directives }) => {
-    const policy = directives.findLast(({ name }) => name === "maxmemory-policy");
-    return policy?.origin.from !== "default" && /^allkeys-/i.test(policy?.args[0] ?? "");
-  });
+  return redis.nodes.every((node) => /^allkeys-/i.test(getDirectiveValue(node, "maxmemory-policy") ?? ""));
 }
 
 /**

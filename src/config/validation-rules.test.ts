@@ -356,13 +356,13 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ...["0.0.0.0", '"::"', '"*"', "10.0.0.1", "db.example.org", '"-::*"', '"127.0.0.1 10.0.0.1"'].map(
     (bind): [string, string, string[]] => [
       `an open bind of ${bind}`,
-      `announce: 10.0.0.1\nbind: ${bind}\n`,
+      `announce: 10.0.0.1\nbind: ${bind}\nsecurity: off`,
       ["vedette.yaml:2:7 bind: exposes the nodes to other hosts without authentication"],
     ],
   ),
   [
     "one node exposed without a password",
-    "sentinel:\n  nodes:\n    redis-sentinel-2:\n      bind: 10.0.0.1\n",
+    "sentinel:\n  nodes:\n    redis-sentinel-2:\n      bind: 10.0.0.1\nsecurity: off",
     [
       "vedette.yaml:4:13 sentinel.nodes.redis-sentinel-2.bind: exposes the nodes to other hosts without authentication",
     ],
@@ -402,8 +402,16 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ],
   ],
   [
+    "a network address with the default security, which has no TLS",
+    "bind: 10.0.0.1\nproxy: { bind: 10.0.0.1 }\n",
+    [
+      "vedette.yaml:1:7 bind: would send passwords and data to other hosts in clear text",
+      "vedette.yaml:2:16 proxy.bind: would send passwords and data to other hosts in clear text",
+    ],
+  ],
+  [
     "protected mode in containers",
-    "runtime: docker\nredis: { config: { protected-mode: yes } }\n",
+    "runtime: docker\nredis: { config: { protected-mode: yes } }\nsecurity: off",
     ["vedette.yaml:2:36 redis.config.protected-mode: blocks connections between the containers"],
   ],
   [
@@ -521,7 +529,6 @@ describe("advice", () => {
       "durability: confirmed\nredis: { replicas: 1 }",
       "info durability: with only one replica, writes are rejected while either node is down",
     ],
-    ["production: true", "info production: the default maxmemory-policy allkeys-lru evicts keys"],
     [
       "security: { passwordFile: p }\nbind: 10.0.0.1\nredis: { nodes: { redis-slave-1: { bind: [127.0.0.1, 10.0.0.1], announce: 127.0.0.1 } } }",
       "info redis.nodes.redis-slave-1.announce: redis-slave-1 announces the loopback address 127.0.0.1",

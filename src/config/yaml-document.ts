@@ -100,6 +100,7 @@ function describeYamlError(code: string, message: string): string {
 }
 
 function getYamlErrorHint(code: string): string | null {
+  if (code === "BAD_SCALAR_START") return "put the value in quotes";
   return code === "TAB_AS_INDENT" ? "indent with spaces" : null;
 }
 

@@ -42,6 +42,7 @@ import { observeCluster } from "./observe-cluster.ts";
 import { withoutOwnOperation } from "./preconditions.ts";
 import { formatResourceName, type StepKind, type StepOf } from "./steps.ts";
 import { waitForReplicaSync, waitForNodeStart, waitForCondition } from "./wait-for.ts";
+import { assertDefaultsUnchanged } from "./actions/changed-defaults.ts";
 
 /** The function that executes each of the given kinds of step. */
 export type StepExecutors<Kinds extends StepKind = StepKind> = {
@@ -74,7 +75,8 @@ const FLUSH_TIMEOUT_MS = 60_000;
 /** Executes the steps that any operation may use. The type makes the compiler reject a missing one. */
 export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "bind-state-dir": async (ctx) => {
-    warnOfRemovedProtections(ctx); // every command that applies the file passes through here
+    assertDefaultsUnchanged(ctx); // every command that applies the file passes through here
+    warnOfRemovedProtections(ctx);
     await ctx.runtime.stateDirectory.bind();
   },
   prepare: async (ctx, step) => ctx.runtime.config.prepare(step.node, step.initialMaster),

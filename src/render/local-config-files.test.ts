@@ -7,6 +7,7 @@ import { parseRedisConf } from "../config/conf-parser.ts";
 import { listRedisConfLines, renderRedisConf } from "./redis/redis-conf.ts";
 import { renderSentinelConf, listSentinelConfLines } from "./redis/sentinel-conf.ts";
 import { expectGeneratedFile } from "../../test/generated-file.ts";
+import { readRepoFile } from "../../test/repo-files.ts";
 
 const parseTestTopology = (text: string) =>
   parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
@@ -16,8 +17,8 @@ const CONFIG_DIR = fileURLToPath(new URL("../../config", import.meta.url));
 const listDirectives = (text: string) =>
   parseRedisConf(text).map(({ name, args }) => [name, ...args].join(" "));
 
-describe("rendered default configuration", () => {
-  const bundle = renderNodeConfigFiles(loadTopology(null, "/srv/app").topology);
+describe("the rendered configuration of the checkout's cluster", () => {
+  const bundle = renderNodeConfigFiles(parseTestTopology(readRepoFile("vedette.yaml")));
 
   it("matches exactly the .conf files in config/", async () => {
     for (const file of bundle) await expectGeneratedFile(`${CONFIG_DIR}/${file.path}`, file.content);
@@ -26,7 +27,7 @@ describe("rendered default configuration", () => {
   });
 
   it("matches the monitoring files in config/", async () => {
-    const files = await renderMonitoringFiles(loadTopology(null, "/srv/app").topology);
+    const files = await renderMonitoringFiles(parseTestTopology(readRepoFile("vedette.yaml")));
     for (const file of files) await expectGeneratedFile(`${CONFIG_DIR}/${file.path}`, file.content);
     expect(files.map(({ path }) => path)).toContain("prometheus.yml");
     expect(files.map(({ path }) => path)).toContain("rules.yml");
@@ -49,7 +50,9 @@ describe("rendered default configuration", () => {
   });
 
   it("renders the same files for an empty and a missing vedette.yaml", () => {
-    expect(renderNodeConfigFiles(parseTestTopology(""))).toEqual(bundle);
+    expect(renderNodeConfigFiles(parseTestTopology(""))).toEqual(
+      renderNodeConfigFiles(loadTopology(null, "/srv/app").topology),
+    );
   });
 });
 

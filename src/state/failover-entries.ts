@@ -49,6 +49,8 @@ export const FailoverEntry = z.object({
   copyDueAt: z.number().optional(),
   /** Whether the failover lost writes. It is "unknown" until another answer is proven. */
   answer: z.enum(["none", "lost", "unknown"]),
+  /** True if the answer is "none" for the application, but writes of a drill were lost. */
+  hasLostDrillWrites: z.boolean().optional(),
   /** The evidence for the answer, or the evidence that is missing. */
   reason: z.string(),
   /**

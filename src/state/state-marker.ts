@@ -16,6 +16,8 @@ import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
 import { checkEngineUnchanged, type ServerEngine } from "../config/settings/server-engine.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import type { StatePaths } from "./state-paths.ts";
+import { DEFAULTS_VERSION } from "../config/changed-defaults.ts";
+import { ignoreInGit } from "./git-ignore.ts";
 
 /** The version of the state directory's format. Increase it whenever a state file is renamed or changes incompatibly. */
 export const STATE_FORMAT_VERSION = 2;
@@ -64,6 +66,14 @@ export interface StateDirMarker {
   durability?: Durability;
   /** The result of `listProtections`. Absent in older markers. */
   protections?: string[];
+  /** The `DEFAULTS_VERSION` with which the file was last applied. Absent in older markers. */
+  defaults?: number;
+}
+
+/** Creates a cluster's state directory. Call it before a secret or data is written there. */
+export function createStateDir(root: string): void {
+  createPrivateDir(root);
+  ignoreInGit(root);
 }
 
 /** Reads the state marker (`cluster.json`). Returns null if it is missing or invalid. */
@@ -77,7 +87,7 @@ export function readStateDirMarker(paths: StatePaths): StateDirMarker | null {
  * @param mayBeCopy true if the runtime has its own evidence that the directory may be a copy
  */
 export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBeCopy = false): void {
-  createPrivateDir(paths.root);
+  createStateDir(paths.root);
   const before = readStateDirMarker(paths);
   const copyId = mayBeCopy || isCopy(before, paths) ? randomUUID() : before?.copyId;
   const nodes = listAllNodes(topology).map(({ id, host, port, connectAddress, bind }) => ({
@@ -102,6 +112,7 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     tls: topology.security.tls && getTlsFiles(topology.security.tls, "client"),
     durability: getEffectiveDurability(topology),
     protections: listProtections(topology),
+    defaults: DEFAULTS_VERSION,
   } satisfies StateDirMarker);
 }
 
@@ -314,9 +325,11 @@ export function describeSecurityDrift(topology: Topology, paths: StatePaths): st
     readStateDirMarker(paths)?.security ?? formatAccessSettings(topology),
     formatAccessSettings(topology),
   ];
-  return recorded === configured
-    ? null
-    : `the cluster is running with ${recorded}, but vedette.yaml now specifies ${configured}`;
+  if (recorded === configured) return null;
+  const source = topology.usesDefault.auth
+    ? "vedette.yaml sets no security.auth, which means"
+    : "vedette.yaml now specifies";
+  return `the cluster is running with ${recorded}, but ${source} ${configured}`;
 }
 
 function formatAccessSettings({ security: { auth, tls } }: Topology): string {

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, it, vi } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { parseTestTopology } from "../../test/support/topology-text.ts";
 import type { LogFields } from "../base/reporter.ts";
@@ -32,14 +32,22 @@ function setUpTask(getFreeBytes?: () => Promise<number>) {
   };
 }
 
-it("rotates the oversized logs of auxiliary services, but not those of nodes", async () => {
-  const { run, readLogs, entries } = setUpTask();
-  await run();
-  expect(readLogs("redis-console")).toEqual([OVERSIZED, ""]);
-  expect(readLogs("redis-prometheus")).toEqual([OVERSIZED, ""]);
-  expect(readLogs("redis-master")).toEqual([OVERSIZED]);
-  expect(entries).toEqual([]);
-});
+it.each([
+  [1000, [OVERSIZED]],
+  [0, [OVERSIZED, ""]],
+])(
+  "rotates the oversized logs of auxiliary services, and those of nodes only for root (uid %d)",
+  async (uid, nodeLogs) => {
+    const spy = vi.spyOn(process, "geteuid").mockReturnValue(uid);
+    onTestFinished(() => spy.mockRestore());
+    const { run, readLogs, entries } = setUpTask();
+    await run();
+    expect(readLogs("redis-console")).toEqual([OVERSIZED, ""]);
+    expect(readLogs("redis-prometheus")).toEqual([OVERSIZED, ""]);
+    expect(readLogs("redis-master")).toEqual(nodeLogs);
+    expect(entries).toEqual([]);
+  },
+);
 
 it("discards a log and warns if a copy would take more than half of the free space", async () => {
   const { run, readLogs, entries } = setUpTask(vi.fn(async () => 4_000).mockResolvedValueOnce(3_999));

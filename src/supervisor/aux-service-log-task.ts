@@ -1,13 +1,16 @@
 import { describeError, VedetteError } from "../base/errors.ts";
 import { listLocalAuxServices } from "../config/aux-services.ts";
-import type { Topology } from "../config/topology.ts";
+import { listAllNodes, type Topology } from "../config/topology.ts";
 import type { SupervisorTask } from "../engine/supervisor-task.ts";
 import type { Reporter } from "../base/reporter.ts";
 import { rotateOpenLog } from "../state/log-files.ts";
 import type { StatePaths } from "../state/state-paths.ts";
-import { runsAsServerUser } from "../config/server-user.ts";
+import { dropsRootForServers, runsAsServerUser } from "../config/server-user.ts";
 
-/** Creates the task that rotates the logs of auxiliary services, which keep the file open that `spawnLogged` gave them. */
+/**
+ * Creates the task that rotates the logs of the processes that keep the file open that `spawnLogged` gave them: auxiliary
+ * services, and the servers of root, which may not open it themselves.
+ */
 export function createAuxServiceLogTask(
   topology: Topology,
   paths: StatePaths,
@@ -15,7 +18,8 @@ export function createAuxServiceLogTask(
   getFreeBytes?: (path: string) => Promise<number>,
 ): SupervisorTask {
   const { maxBytes, keep } = topology.logs;
-  const services = listLocalAuxServices(topology)
+  const nodes = dropsRootForServers(topology, process.geteuid?.()) ? listAllNodes(topology) : [];
+  const services = [...listLocalAuxServices(topology), ...nodes]
     .map(({ id }) => id)
     .filter((id) => !runsAsServerUser(topology, id)); // the server agent rotates the others
   const name = "aux-service-logs";

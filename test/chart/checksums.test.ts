@@ -48,7 +48,7 @@ it.each([
 it.each([
   { redis: { config: { timeout: 60 } } },
   { backup: { pointInTime: true } },
-  { durability: "confirmed" },
+  { durability: "async" },
   { failover: { propagate: "off" } },
 ])("replaces every pod for %j, which the nodes read at their start", async (config) => {
   expect(await listChanges(config)).toEqual(["supervisor", "roleLabeler", "redis", "sentinel", "nodeFiles"]);

@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { ROLE_LABEL } from "../../src/render/kubernetes/object-helpers.ts";
 import { findObject, renderTemplates, type RenderedObject } from "../support/helm.ts";
+import { toPlainObject } from "../../src/base/file-reads.ts";
 
 /** Tests the templates that look up existing objects. */
 
@@ -172,7 +173,8 @@ describe("Helm chart with an existing cluster", () => {
   );
 
   it.each([
-    [{ durability: "confirmed" }, {}, "confirmed to async"],
+    [{ durability: "confirmed" }, { durability: "async" }, "confirmed to async"],
+    [{}, { profile: "cache" }, "fenced to async"],
     [{ durability: "confirmed" }, { durability: "fenced" }, "confirmed to fenced"],
     [
       { profile: ["store"] },
@@ -189,11 +191,12 @@ describe("Helm chart with an existing cluster", () => {
     await expect(renderTemplates({ config }, { existing })).resolves.not.toEqual([]);
   });
 
-  it("names the consent to eviction when it refuses to remove the profile `store`", async () => {
-    const objects = await renderTemplates({ config: { profile: "store" } });
+  it("names the consent to eviction when it refuses to turn a store into a cache", async () => {
+    const objects = await renderTemplates({});
+    const cache = { config: { profile: "cache" } };
     const configMap = findObject(objects, "ConfigMap", "cache-topology");
     const existing = [configMap, findObject(objects, "StatefulSet", "cache-redis")];
-    const refusal = await renderTemplates({}, { existing }).then(() => "accepted", String);
+    const refusal = await renderTemplates(cache, { existing }).then(() => "accepted", String);
     expect(refusal).toContain("annotate configmap cache-topology vedette.io/durability-");
     expect(refusal.match(/kubectl vedette .*/g)).toEqual(
       [0, 1, 2].map(
@@ -202,10 +205,10 @@ describe("Helm chart with an existing cluster", () => {
       ),
     );
     // A starting pod checks nothing if no master is running.
-    await expect(renderTemplates({}, { existing: [configMap] })).rejects.not.toThrow("CONFIG SET");
+    await expect(renderTemplates(cache, { existing: [configMap] })).rejects.not.toThrow("CONFIG SET");
     // Helm cannot see whether the nodes have the settings, so they alone cause no refusal.
     delete configMap.metadata.annotations?.["vedette.io/durability"];
-    await expect(renderTemplates({}, { existing })).resolves.not.toEqual([]);
+    await expect(renderTemplates(cache, { existing })).resolves.not.toEqual([]);
   });
 
   const withDirectives = (config: object) => ({ config: { redis: { config } } });
@@ -224,14 +227,68 @@ describe("Helm chart with an existing cluster", () => {
     [{ size: "small" }, withDirectives(NO_EVICTION), 0],
     [{ size: "small" }, { persistence: { enabled: false } }, 0],
   ])("in a refusal of %j to %j, names the consent to eviction for %d nodes", async (from, to, count) => {
-    const existing = (await renderTemplates(from)).filter(({ kind }) => /ConfigMap|StatefulSet/.test(kind));
-    const refusal = await renderTemplates({ ...to, engine: "valkey" }, { existing }).then(
+    const asCache = (values: Record<string, unknown>) => ({
+      ...values,
+      config: { ...toPlainObject(values["config"]), profile: "cache" },
+    });
+    const existing = (await renderTemplates(asCache(from))).filter(({ kind }) =>
+      /ConfigMap|StatefulSet/.test(kind),
+    );
+    const refusal = await renderTemplates({ ...asCache(to), engine: "valkey" }, { existing }).then(
       () => "accepted",
       String,
     );
     expect(refusal).toContain("nothing was changed");
     expect(refusal.match(/CONFIG SET/g) ?? []).toHaveLength(count);
   });
+
+  it("names the changed defaults of a release from before them, until the values choose", async () => {
+    const configMap = structuredClone(findObject(deployed, "ConfigMap", "cache-topology"));
+    configMap.metadata.annotations = { "vedette.io/durability": "async" };
+    const render = (values: object, hosts: string[]) => {
+      const pods = hosts.map((nodeName, index) => ({
+        ...createObject("Pod", `cache-redis-${index}`),
+        spec: { nodeName },
+      }));
+      const existing = [configMap, findObject(deployed, "StatefulSet", "cache-redis"), ...pods];
+      return renderTemplates({ ...values }, { existing }).then(() => "accepted", String);
+    };
+    const [apart, shared] = [
+      ["a", "b", "c"],
+      ["a", "b", "a"],
+    ];
+    expect(await render({}, apart)).toMatch(/config.profile=cache[^]*config.durability=async/);
+    expect(await render({ config: { profile: "cache" } }, apart)).toBe("accepted");
+    expect(await render({ config: { profile: "store", durability: "fenced" } }, apart)).toBe("accepted");
+    expect(await render({ config: { profile: "cache" } }, shared)).toContain("podAntiAffinity=soft");
+    expect(await render({ config: { profile: "cache" }, podAntiAffinity: "soft" }, shared)).toBe("accepted");
+  });
+
+  it.each([
+    [{}, 1],
+    [{ podAntiAffinity: "soft" }, 0],
+    [
+      {
+        topologySpreadConstraints: [
+          { maxSkew: 2, topologyKey: "kubernetes.io/hostname", whenUnsatisfiable: "ScheduleAnyway" },
+        ],
+      },
+      0,
+    ],
+  ])(
+    "with %j, gives data nodes and Sentinels %d required rule to spread over the usable nodes",
+    async (values, count) => {
+      const objects = await renderTemplates(values);
+      for (const name of ["cache-redis", "cache-sentinel"]) {
+        const text = JSON.stringify(findObject(objects, "StatefulSet", name));
+        expect(
+          text.match(
+            /"maxSkew":1,"nodeTaintsPolicy":"Honor","topologyKey":"kubernetes.io\/hostname","whenUnsatisfiable":"DoNotSchedule"/g,
+          ) ?? [],
+        ).toHaveLength(count);
+      }
+    },
+  );
 
   it("names every changed setting of a volume in one refusal", async () => {
     const existing = [findObject(deployed, "StatefulSet", "cache-redis")];
@@ -248,7 +305,7 @@ describe("Helm chart with an existing cluster", () => {
     await expect(renderTemplates(values, { existing })).resolves.not.toEqual([]);
     const renderOlder = () => renderTemplates({ image: { tag: "7.0.15" } }, { existing });
     await expect(renderOlder()).rejects.toThrow(/cannot load.*vedette.io\/server-image-/);
-    existing[0]!.metadata.annotations = {};
+    delete existing[0]!.metadata.annotations?.["vedette.io/server-image"];
     await expect(renderOlder()).resolves.not.toEqual([]);
   });
 

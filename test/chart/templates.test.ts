@@ -534,7 +534,7 @@ describe("Helm chart", () => {
       },
       /config\.redis\.config\.dir: [^]*config\.redis\.nodes: /,
     ],
-    [{ config: { redis: { config: { maxmemory: "2Gi" } } } }, /config.redis.config.maxmemory/],
+    [{ config: { redis: { config: { maxmemory: "2 apples" } } } }, /config.redis.config.maxmemory/],
     [{ config: { redis: { nodes: { "redis-1": { port: 7000 } } } } }, /redis-1.*port/],
     [{ config: { security: { application: { name: "operator" } } } }, /application.name/],
     [{ replica: { resources: { limits: { memory: "900m" } } } }, /limits.memory/],

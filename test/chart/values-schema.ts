@@ -70,7 +70,7 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/^metrics\.alerts$/, restrictAlertSpellings(getKey("monitoring", "alerts"))],
     [/^metrics\.runbooks$/, orEmpty(getKey("monitoring", "runbooks"))],
     [/\.kubeAPIServerPorts$/, { type: "array", items: { type: "integer", minimum: 1, maximum: 65_535 } }],
-    [/^podAntiAffinity$/, { enum: ["soft", "hard"] }],
+    [/^podAntiAffinity$/, { enum: ["spread", "soft", "hard"] }],
     [/\.unhealthyPodEvictionPolicy$/, { enum: ["AlwaysAllow", "IfHealthyBudget"] }],
     [/\.pullPolicy$/, { enum: ["Always", "IfNotPresent", "Never"] }],
     [/\.tag$/, { type: "string", pattern: "^[\\w.-]*$" }],

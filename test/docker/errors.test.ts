@@ -214,7 +214,6 @@ describe("with a Docker engine", () => {
   });
 
   it("resumes an `up` that was killed halfway", async () => {
-    const cluster = LiveCluster.open(dir, "docker");
     const running = spawnVedette(dir, "up");
     const hasStartedContainers = async () =>
       (await docker("ps", "-q", "--filter", `name=err${port}`)).split("\n").length >= 2;
@@ -227,6 +226,7 @@ describe("with a Docker engine", () => {
     await once(running, "exit");
     const retry = runVedetteSync(dir, "up");
     expect(retry.code, retry.err).toBe(0);
+    const cluster = LiveCluster.open(dir, "docker"); // with the generated passwords
     expect((await cluster.waitForConvergence()).master?.node).toBe("redis-master");
     expect(runVedetteSync(dir, "clean", "--yes").code).toBe(0);
     await expectNoContainers();

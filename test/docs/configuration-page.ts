@@ -10,6 +10,7 @@ import {
 } from "../../src/config/settings/tuning-profiles.ts";
 import { formatCode, formatSentence, formatText, joinBlocks, renderTable } from "./markdown-builders.ts";
 import { OFF_PATTERN, SWITCH_PATTERN } from "../../src/config/value-schemas.ts";
+import { getDurabilityDirectives } from "../../src/config/settings/durability.ts";
 
 type Schema = z.core.JSONSchema.JSONSchema;
 
@@ -66,8 +67,8 @@ function renderRedisDirectives(): string {
     );
   return joinBlocks(
     "## Default Redis directives",
-    "With three replicas, each data node starts with the following directives. `size`, `profile`, `redis.config` and `redis.nodes.NODE.config` override them, in this order. `durability` sets the `min-replicas-*` directives. Unless you set `repl-backlog-size`, Vedette limits it to a quarter of `maxmemory`. A node with an AOF gets only the first `save` line.",
-    formatDirectives(getDefaultRedisDirectives(3))
+    "With three replicas, each data node starts with the following directives. `size`, `profile`, `redis.config` and `redis.nodes.NODE.config` override them, in this order. `durability` sets the `min-replicas-*` directives, which are 0 and 10 with `async`. Unless you set `repl-backlog-size`, Vedette limits it to a quarter of `maxmemory`. A node with an AOF gets only the first `save` line.",
+    formatDirectives({ ...getDefaultRedisDirectives(3), ...getDurabilityDirectives("fenced", 3, false) })
       .map((directive) => `- ${directive}`)
       .join("\n"),
     renderPresets("Size", SIZE_DIRECTIVES),

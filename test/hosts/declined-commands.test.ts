@@ -7,7 +7,7 @@ import { HostsCluster, readProvisionedState } from "../support/hosts-cluster.ts"
 import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/test-hosts.ts";
 
 const STORE = "profile: store\nsize: small";
-const OUTDATED = "size: dev";
+const OUTDATED = "profile: cache\nsize: dev";
 const KEY_COUNT = 3_000;
 
 describe.runIf(HAS_HOSTS)("a declined or refused command", () => {
@@ -65,7 +65,7 @@ describe.runIf(HAS_HOSTS)("a declined or refused command", () => {
 
   it("deploys no file that leaves noeviction or lowers the durability, although the data fits", async () => {
     const before = await readProvisionedState();
-    cluster.configure("size: small");
+    cluster.configure("profile: cache\nsize: small");
     for (const command of [["up"], ["up", "--accept", "eviction"], ["restart", "--yes"]])
       expect(await cluster.run(...command)).toMatchObject({
         code: 2,
@@ -102,12 +102,12 @@ describe.runIf(HAS_HOSTS)("a declined or refused command", () => {
   });
 
   it("differs from a confirmed command, which restarts with a lower limit or evicts the keys", async () => {
-    const edit = "redis: { port: 7000, config: { maxmemory: 900mb } }";
+    const edit = "profile: cache\nredis: { port: 7000, config: { maxmemory: 900mb } }";
     cluster.configure(edit);
     expect((await cluster.run("restart", "--all-at-once", "--yes")).err).toContain(
       "up --accept eviction,durability` before you make the edits that need a full restart",
     );
-    cluster.configure("size: small");
+    cluster.configure("profile: cache\nsize: small");
     await cluster.vedette("up", "--accept", "eviction,durability");
     cluster.configure(edit);
     await cluster.vedette("restart", "--all-at-once", "--yes");

@@ -189,7 +189,7 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
     });
     expect(await cluster.run("up", "--yes")).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/is not responding; nothing was changed/),
+      err: expect.stringMatching(/is not responding.*; nothing was changed/),
     });
     expect(await readProvisionedState()).toEqual(before);
   });

@@ -33,8 +33,9 @@ describe.runIf(CAN_INJECT_FAULTS)("auxiliary services", () => {
   async function requestFrom(host: string, url: string, tokenFile = ""): Promise<string> {
     const script = `const [url, file] = process.argv.slice(1);
       const headers = file ? { authorization: "Bearer " + fs.readFileSync(file, "utf8").trim() } : {};
-      fetch(url, { headers }).then(async (response) => console.log(response.status, await response.text()))`;
-    const runNode = 'exec "$(find /opt/vedette -maxdepth 2 -name node | head -n 1)" -e "$@"';
+      const target = new URL(url); // the certificate has the host's address
+      dns.promises.lookup(target.hostname, 4).then(({ address }) => fetch(Object.assign(target, { hostname: address }), { headers })).then(async (response) => console.log(response.status, await response.text()))`;
+    const runNode = `NODE_EXTRA_CA_CERTS=${cluster.topology.stateDir}/tls/ca.crt exec "$(find /opt/vedette -maxdepth 2 -name node | head -n 1)" -e "$@"`;
     return (await runOnHost(host, "sh", "-c", runNode, "sh", script, url, tokenFile)).out;
   }
 
@@ -51,9 +52,9 @@ describe.runIf(CAN_INJECT_FAULTS)("auxiliary services", () => {
     expect(readFileSync(join(cluster.dir, "test-ca.crt"), "utf8")).toContain("BEGIN CERTIFICATE");
   });
 
-  it("serves each host's metrics to another host only with the shared token", async () => {
+  it("serves each host's metrics to another host only over TLS with the shared token", async () => {
     const [client = "", server = ""] = cluster.hosts;
-    const url = `http://${server}:9120/metrics/${cluster.getNode(server)}`;
+    const url = `https://${server}:9120/metrics/${cluster.getNode(server)}`;
     expect(await requestFrom(client, url)).toMatch(/^401 /);
     const tokenFile = `${cluster.topology.stateDir}/secrets/metrics-token`;
     expect(await requestFrom(client, url, tokenFile)).toMatch(/^200 .*^redis_up 1$/ms);

@@ -17,7 +17,7 @@ it("leaves noeviction and lowers the durability only if `vedette up` accepts bot
   cluster.configure("profile: store\n");
   await cluster.vedette("up");
   const before = await readDeployedConfig(cluster);
-  cluster.configure("");
+  cluster.configure("profile: cache\n");
   for (const command of [["up"], ["up", "--accept", "eviction"]])
     expect(runVedetteSync(cluster.dir, ...command)).toMatchObject({
       code: 2,
@@ -42,17 +42,18 @@ it("lowers the durability with Helm only after the annotation has been removed",
   expect(await readDeployedConfig(cluster)).not.toBe(before);
 });
 
-it("removes the profile `store` with Helm after the commands of the first refusal", async () => {
+it("turns a store into a cache with Helm after the commands of the first refusal", async () => {
   const cluster = await createNamespace();
   await cluster.deployChart("install", { config: { profile: "store" } });
   await cluster.waitForRollout();
+  const cache = { config: { profile: "cache" } };
   await cluster.ensureMaster("redis-2"); // replaced first, so the master changes during the rollout
-  const refusal = await cluster.deployChart("upgrade").then(() => "accepted", String);
+  const refusal = await cluster.deployChart("upgrade", cache).then(() => "accepted", String);
   expect(refusal).toContain("vedette.io/durability-");
   await cluster.kubectl("annotate", "configmap", "cache-topology", "vedette.io/durability-");
   const commands = refusal.match(/connect redis-\d -- CONFIG SET .*/g) ?? [];
   expect(commands).toHaveLength(3);
   for (const command of commands) await cluster.vedetteInPod(...command.split(" "));
-  await cluster.deployChart("upgrade");
+  await cluster.deployChart("upgrade", cache);
   await cluster.waitForRollout();
 });

@@ -64,6 +64,15 @@ it("passes `helm test` and verifies a backup with an arbitrary user ID", async (
   expect(await cluster.vedetteInPod("backup")).toContain("verified: loaded in");
 });
 
+it("spreads the data nodes and the Sentinels over the Kubernetes nodes", async () => {
+  for (const kind of ["redis", "sentinel"]) {
+    const machines = await Promise.all(
+      [0, 1, 2].map((index) => cluster.getKubernetesNode(`${kind}-${index}`)),
+    );
+    expect(new Set(machines).size).toBe(3);
+  }
+});
+
 it("loses no writes during `helm upgrade` and `helm rollback`", async () => {
   const readPolicy = async () => (await runOnMaster("CONFIG", "GET", "maxmemory-policy")).split("\n")[1];
   const originalPolicy = await readPolicy();
@@ -140,7 +149,7 @@ it("refuses a user whose Secret is missing, adds it from the Secret, and removes
   const polling = { timeout: 180_000, interval: 5_000 };
   await setPassword("changed-in-place");
   await expect.poll(readStatus, polling).toContain("mail-redis was changed");
-  await setPassword("from-the-secret");
+  await cluster.vedetteInPod("restart", "--yes"); // as the finding advises
   await expect.poll(readStatus, polling).not.toContain("mail-redis");
   const removal = ["--reset-then-reuse-values", "--set=redis.config.security.users.mail=null"];
   await cluster.helm("upgrade", RELEASE, PARENT_CHART, ...removal);

@@ -14,6 +14,7 @@ import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
  */
 describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", () => {
   const cluster = useKubernetesCluster(async () => {
+    cluster.configure("profile: cache\n");
     await cluster.vedette("up");
     await createClientPods(cluster);
   });
@@ -110,7 +111,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
   it("stops writes on a master whose Kubernetes node is partitioned, and rejoins it as a replica", async () => {
     // Prefer a master that shares its Kubernetes node with a replica, because that replica would still
     // satisfy `min-replicas-to-write`. On three Kubernetes nodes, that takes a fourth data node.
-    cluster.configure("redis: { replicas: 3 }\n");
+    cluster.configure("profile: cache\nredis: { replicas: 3 }\n");
     await cluster.vedette("up");
     const nodes = cluster.topology.redis.nodes.map(({ id }) => id);
     const machines = await Promise.all(nodes.map((id) => cluster.getKubernetesNode(id)));

@@ -89,7 +89,7 @@ export function createClusterDiagnostics(
     unreachableAddresses: [],
     installed: null,
     serverPath: "/usr/bin/redis-server",
-    areServersRunAsRoot: false,
+    areNodesRunAsRoot: false,
     service: null,
     nonRoutingProxies: [],
     backups: {

@@ -24,7 +24,7 @@ import { holdsFilesOf } from "../../src/engine/safety-copies.ts";
 import { copyClusterLogs } from "./kept-logs.ts";
 
 /** The security settings for live tests, from `TEST_SECURITY`, such as `{ auth: acl, tls: on }`. */
-const SECURITY_YAML = process.env["TEST_SECURITY"] ? `security: ${process.env["TEST_SECURITY"]}\n` : "";
+const SECURITY_YAML = `security: ${process.env["TEST_SECURITY"] || "off"}\n`;
 
 /**
  * The parent directory of test clusters. `make test` and `make test-all` use an in-memory file system if
@@ -126,7 +126,9 @@ export class LiveCluster {
     const monitoring = yaml.includes("monitoring:") ? "" : "monitoring: off\n";
     const consoleYaml = yaml.includes("console:") ? "" : "console: off\n";
     const security = yaml.includes("security:") ? "" : SECURITY_YAML;
-    const text = `name: live${basePort}\n${redis}${sentinel}${monitoring}${consoleYaml}${yaml}\n${security}`;
+    // Many tests stop all replicas, and then write.
+    const durability = /durability:|profile:/.test(yaml) ? "" : "durability: async\n";
+    const text = `name: live${basePort}\n${redis}${sentinel}${monitoring}${consoleYaml}${durability}${yaml}\n${security}`;
     writeFileSync(
       join(dir, "vedette.yaml"),
       text.replaceAll("BASE", String(basePort)).replaceAll("SENTINELS", String(basePort + 5)),

@@ -8,7 +8,7 @@ export const RESOURCE_FINDINGS = {
     severities: ["warning", "error", "info"],
     risk: "at maxmemory, writes are rejected or keys are evicted",
     meaning:
-      "The master uses more than 90% of `maxmemory`. The message names the keys or buffers that fill it. The finding is an error if the master rejects writes, and informational if the default policy evicts keys. It is omitted if the configuration chooses an `allkeys-*` policy, as `profile: cache` does.",
+      "The master uses more than 90% of `maxmemory`. The message names the keys or buffers that fill it. The finding is an error if the master rejects writes, and informational if a policy that `vedette.yaml` does not set evicts any key. It is omitted if the configuration chooses an `allkeys-*` policy, as `profile: cache` does.",
     action:
       "Run `vedette top` to see what uses the memory, and stop its growth. To gain time, raise `redis.config.maxmemory` and run `vedette up`. If the usage stays unexplained, clear the ACL log with `vedette connect NODE -- ACL LOG RESET`.",
   },
@@ -19,7 +19,7 @@ export const RESOURCE_FINDINGS = {
     severities: ["warning", "info"],
     risk: "at maxmemory, writes are rejected or keys are evicted",
     meaning:
-      "The master uses more than half of `maxmemory`, and its steady growth will fill the rest within four hours. The message names what grows. The finding is informational if the default policy evicts keys. It is omitted if the configuration chooses an `allkeys-*` policy, as `profile: cache` does.",
+      "The master uses more than half of `maxmemory`, and its steady growth will fill the rest within four hours. The message names what grows. The finding is informational if a policy that `vedette.yaml` does not set evicts any key. It is omitted if the configuration chooses an `allkeys-*` policy, as `profile: cache` does.",
     action:
       "Run `vedette top` to see what grows, and stop its growth. To gain time, raise `redis.config.maxmemory` and run `vedette up`.",
   },
@@ -40,7 +40,7 @@ export const RESOURCE_FINDINGS = {
     severities: ["warning", "info"],
     risk: "keys are deleted from all nodes, and clients get no error",
     meaning:
-      "The master is evicting keys to stay below `maxmemory`. The message names the keys or buffers that fill it. The finding is informational with the default policy, and omitted if the configuration chooses an `allkeys-*` policy.",
+      "The master is evicting keys to stay below `maxmemory`. The message names the keys or buffers that fill it. The finding is informational with an `allkeys-*` policy that `vedette.yaml` does not set, and omitted if the configuration chooses an `allkeys-*` policy.",
     action:
       "Run `vedette top` to see what uses the memory. To make room, raise `redis.config.maxmemory` and run `vedette up`. If keys must never be evicted, set `profile: store`.",
   },

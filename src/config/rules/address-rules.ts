@@ -118,6 +118,29 @@ export function checkExposedNodesRequireAuth(
   }
 }
 
+/** Reports an error if the default security, which has no TLS, would send passwords over a network. */
+export function checkDefaultSecurityOnLoopback(
+  topology: Topology,
+  { problems, oncePerKey, getSourceKey }: ValidationRuleContext,
+): void {
+  const { usesDefault, security, proxy } = topology;
+  if (!usesDefault.auth || security.tls !== null || problems.positions.keys.has("security.tls")) return;
+  const binds = [
+    ...listAllNodes(topology).map(
+      (node) => [getSourceKey(getNodeSettingKey(node, "bind")), node.bind] as const,
+    ),
+    ["proxy.bind", proxy?.bind ?? []] as const,
+  ];
+  for (const [key, bind] of binds) {
+    const exposed = bind.find((address) => !isLoopback(parseBindEntry(address)));
+    if (exposed === undefined) continue;
+    oncePerKey.error(key, "would send passwords and data to other hosts in clear text", {
+      found: exposed,
+      hint: advise`set ${setting("security", "on")}, or bind to 127.0.0.1; on a trusted network, you can set ${setting("security", "{ tls: off }")}`,
+    });
+  }
+}
+
 function hasContainerAddress(topology: Topology, { host }: ClusterNode): boolean {
   return (
     RUNTIME_TRAITS[topology.runtime].hasAddressPerNode ||

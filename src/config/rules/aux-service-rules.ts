@@ -175,14 +175,20 @@ export const checkExposedProxyRequiresAuth: ValidationRule = ({ proxy, security 
   });
 };
 
-/** Reports an error if metrics are served to other hosts while the cluster has no authentication. */
+/** Reports an error if metrics are served to other hosts without authentication, or without TLS by default. */
 export const checkExposedMetricsRequireAuth: ValidationRule = ({ monitoring, security }, { problems }) => {
   const bind = monitoring?.metricsBind ?? null;
-  if (bind === null || isLoopback(bind) || security.auth !== "off" || problems.hasError("security")) return;
-  problems.error("monitoring.metricsBind", "requires authentication on a non-loopback address", {
-    found: bind,
-    hint: advise`set ${setting("security", "on")}, or remove the key and use an SSH tunnel (ssh -L)`,
-  });
+  if (bind === null || isLoopback(bind) || problems.hasError("security")) return;
+  if (security.auth === "off")
+    problems.error("monitoring.metricsBind", "requires authentication on a non-loopback address", {
+      found: bind,
+      hint: advise`set ${setting("security", "on")}, or remove the key and use an SSH tunnel (ssh -L)`,
+    });
+  else if (security.tls === null && !problems.positions.keys.has("security.tls"))
+    problems.error("monitoring.metricsBind", "would receive its token in clear text, because TLS is off", {
+      found: bind,
+      hint: advise`set ${setting("security.tls", "on")}, or ${setting("security.tls", "off")} to accept that on a trusted network`,
+    });
 };
 
 /** Reports an error if a service's address, which applies to every plain host, cannot work on all of them. */

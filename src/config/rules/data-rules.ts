@@ -111,18 +111,6 @@ export function checkPersistenceEnabled(topology: Topology, { problems }: Valida
   problems.info("redis.config", text, { hint: "an empty node cannot start until another node is master" });
 }
 
-/** Gives advice if a production cluster evicts keys only because that is the default policy. */
-export function checkProductionEvictionPolicy(topology: Topology, { problems }: ValidationRuleContext): void {
-  if (!topology.production) return;
-  const directive = topology.redis.nodes[0].directives.find(({ name }) => name === "maxmemory-policy");
-  const policy = directive?.args[0] ?? "";
-  if (policy === "noeviction" || directive?.origin.from === "file" || directive?.origin.from === "profile")
-    return;
-  problems.info("production", `the default maxmemory-policy ${policy} evicts keys when memory is full`, {
-    hint: advise`set ${setting("profile", "store")} (reject writes) or ${setting("profile", "cache")} (evict keys)`,
-  });
-}
-
 /** The minimum archive interval, in ms. Each run starts a process and adds a file to the archive. */
 const MIN_ARCHIVE_INTERVAL_MS = 1_000;
 

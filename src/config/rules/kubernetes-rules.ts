@@ -143,15 +143,18 @@ export function checkKubernetesFeatureSupport(
 
 /** Reports an error if the cluster is configured to protect its data, but stores it on ephemeral volumes. */
 export function checkEphemeralStorage(
-  { kubernetes, durability, redis }: Topology,
+  { kubernetes, durability, usesDefault, redis }: Topology,
   { problems }: ValidationRuleContext,
 ): void {
   if (kubernetes.persistence) return;
   const isStore = redis.nodes[0].directives.some(
     ({ origin }) => origin.from === "profile" && origin.name === "store",
   );
-  const setting = durability === "async" ? (isStore ? "profile: store" : null) : `durability: ${durability}`;
-  if (setting === null) return;
+  const setting =
+    durability !== "async" && !usesDefault.durability
+      ? `durability: ${durability}`
+      : isStore && "profile: store";
+  if (setting === false) return;
   problems.error(
     "kubernetes.persistence",
     `is off, so deleting the data pods loses all data despite ${setting}`,

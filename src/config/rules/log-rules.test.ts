@@ -11,7 +11,8 @@ it.each([
   ["logs: { dir: .vedette/mymaster/log }", "logs.dir: overlaps"],
   ["logs: { dir: backups }", "logs.dir: overlaps"],
   ["runtime: kubernetes\nlogs: { dir: /l }", "logs.dir: does not apply on Kubernetes"],
-  ["monitoring: { metricsBind: 0.0.0.0 }", "monitoring.metricsBind: requires authentication"],
+  ["security: off\nmonitoring: { metricsBind: 0.0.0.0 }", "monitoring.metricsBind: requires authentication"],
+  ["monitoring: { metricsBind: 0.0.0.0 }", "monitoring.metricsBind: would receive its token in clear text"],
 ])("rejects %j", (text, problem) => {
   expect(listTopologyProblems(text)).toEqual([expect.stringContaining(problem)]);
 });

@@ -137,7 +137,7 @@ export const checkManagedAclUsers: ValidationRule = (topology, { oncePerKey }) =
     if (!isConflict) continue;
     oncePerKey.error(key, "conflicts with the ACL users that Vedette manages with security.auth: acl", {
       found: args[0] ?? name,
-      hint: advise`use another user name and no aclfile; set the application's permissions in ${setting("security.application")}`,
+      hint: advise`use another user name and no aclfile; set the application's permissions in ${setting("security.application")}; or set ${setting("security", "off")} to manage all users yourself`,
     });
   }
 };

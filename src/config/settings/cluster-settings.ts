@@ -117,16 +117,16 @@ const KEYS = {
     "Failure detection and failover",
     zodRequirementError("be a mapping such as { detection: fast, onCrash: on, propagate: on }"),
   ),
-  durability: defineEnumKey(
-    DURABILITY_LEVELS,
-    "async",
-    "When the master accepts writes: always (async), only with a connected replica (fenced), or only with a majority of the nodes, for clients that use WAIT (confirmed)",
+  /** Null if the file sets none; see `getDefaultDurability`. */
+  durability: defineNullableKey(
+    () => enumSchema(DURABILITY_LEVELS),
+    "When the master accepts writes: always (async), only with a connected replica (fenced), or only with a majority of the nodes, for clients that use WAIT (confirmed); default: fenced, or async with profile: cache or fewer than two replicas",
   ),
   stateDir: defineDirectoryKey(".vedette", "The directory for data, logs and generated configuration files"),
   backup: BACKUP_SECTION,
   profile: defineNullableKey(
     profilesSchema,
-    "Presets of Redis directives for a workload, such as store, which never evicts keys",
+    "Presets of Redis directives for a workload; only cache evicts keys",
   ),
   size: defineNullableKey(
     () => enumSchema(NODE_SIZES),

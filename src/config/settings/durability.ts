@@ -1,4 +1,4 @@
-import type { DirectiveSet } from "./tuning-profiles.ts";
+import type { DirectiveSet, TuningProfileName } from "./tuning-profiles.ts";
 
 /**
  * The durability levels, which define the failures that an acknowledged write survives.
@@ -12,6 +12,14 @@ import type { DirectiveSet } from "./tuning-profiles.ts";
  */
 export const DURABILITY_LEVELS = ["async", "fenced", "confirmed"] as const;
 export type Durability = (typeof DURABILITY_LEVELS)[number];
+
+/** With one replica, a fence would stop writes whenever a node is down. */
+export const MIN_REPLICAS_FOR_DEFAULT_FENCE = 2;
+
+/** Returns the level of a file that sets none. */
+export function getDefaultDurability(profiles: readonly TuningProfileName[], replicas: number): Durability {
+  return profiles.includes("cache") || replicas < MIN_REPLICAS_FOR_DEFAULT_FENCE ? "async" : "fenced";
+}
 
 /**
  * The value of `min-replicas-max-lag`, in seconds. A partitioned master stops accepting writes within 4 s,

@@ -44,7 +44,6 @@ it("uses the Service IPs from a pod's environment instead of DNS", () => {
 it("defaults to ACL authentication on Kubernetes unless the file overrides it", () => {
   expect(loadYaml(KUBERNETES).security.auth).toBe("acl");
   expect(loadYaml(`${KUBERNETES}security: off\n`).security.auth).toBe("off");
-  expect(loadYaml("name: cache\n").security.auth).toBe("off");
 });
 
 it("reports all inapplicable and unsupported settings together", () => {

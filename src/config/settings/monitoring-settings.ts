@@ -144,14 +144,22 @@ function alertKey({ forMs, threshold }: AlertDefault) {
         : values.resolveDuration(path, raw, forMs),
     formatDuration,
   );
-  return onOffConfigSection(
+  const section = onOffConfigSection(
     defineSection({
       forMs: { ...forKey, name: "for" },
       threshold: threshold === null ? { ...thresholdKey, toRows: () => [] } : thresholdKey,
     }),
     "on",
-    "Enables, disables or tunes this alert; default: on",
+    "Enables, disables or tunes this alert; default: on, except that a cache has no alerts for full memory",
   );
+  return {
+    ...section,
+    read(...args: Parameters<typeof section.read>) {
+      const settings = section.read(...args);
+      /** `isExplicit` is true if the file names the alert. */
+      return settings && { ...settings, isExplicit: args[0] != null };
+    },
+  };
 }
 
 /** Defines a section that contains only `port` and resolves to that number. */

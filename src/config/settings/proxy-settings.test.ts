@@ -74,7 +74,10 @@ describe("proxy settings", () => {
     ],
     ["proxy: { readPort: 9092 }", "use the same port"],
     ["proxy: { readPort: 26379 }\nmonitoring: off", "use the same port"],
-    ["proxy: { bind: 0.0.0.0 }", "proxy.bind: exposes the proxy to other hosts without authentication"],
+    [
+      "security: off\nproxy: { bind: 0.0.0.0 }",
+      "proxy.bind: exposes the proxy to other hosts without authentication",
+    ],
     ["proxy: { checkInterval: 1ms }", "must be between 50ms and 10s"],
     ["proxy: { readPort: on }", "must be a port or off"],
     ["proxy: { port: 1 }", "proxy.port"],

@@ -91,7 +91,7 @@ const applicationSection = defineSection(
 const KEYS = {
   auth: defineNullableKey(
     () => enumSchema(AUTH_MODES),
-    "How clients, replicas and Sentinels authenticate; default: off",
+    "How clients, replicas and Sentinels authenticate; default: acl, or password if you set a password source",
   ),
   passwordFile: defineFileKey(
     "A file with the shared password, or the application's password with auth: acl; default: generated",
@@ -122,7 +122,7 @@ type SecurityInput = ResolvedConfigValues<typeof KEYS>;
 const switchableSecurity = onOffConfigSection(
   securitySection,
   "off",
-  "Authentication and encryption (on enables ACL users and TLS; see docs/guides/security.md); default: off",
+  "Authentication and encryption (on enables ACL users and TLS, off disables both; see docs/guides/security.md); default: ACL users without TLS",
 );
 
 /** The `security` key. The paths of generated secrets that it returns are relative to the state directory. */
@@ -133,8 +133,8 @@ export const SECURITY_SECTION: ConfigKey<SecuritySettings> = {
 };
 
 /**
- * Resolves the `security` section. Setting a password source enables authentication, and enabling
- * authentication without a source generates a password.
+ * Resolves the `security` section. Setting a password source selects one shared password, and authentication
+ * without a source generates the passwords.
  */
 function readSecurity(raw: unknown, _path: string, values: ConfigValueResolver): SecuritySettings {
   const { problems } = values;
@@ -152,7 +152,7 @@ function readSecurity(raw: unknown, _path: string, values: ConfigValueResolver):
     problems.error("security.auth", `is off, but security.${first} sets a password`, {
       hint: `remove ${first}, or set auth: password`,
     });
-  const defaultAuth = shorthand?.auth ?? (first === undefined ? "off" : "password");
+  const defaultAuth = shorthand?.auth ?? (first === undefined ? "acl" : "password");
   const auth = settings.auth ?? values.resolve<AuthMode>("security.auth", undefined, defaultAuth, origin);
   const tls =
     settings.tls ?? values.resolve<"on" | "off">("security.tls", undefined, shorthand?.tls ?? "off", origin);

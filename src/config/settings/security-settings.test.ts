@@ -28,7 +28,7 @@ const INVALID_CONFIGS = [
   ["nopass as a command rule", "security: { auth: acl, application: { commands: [nopass] } }", "commands"],
   [
     "application rules without ACL authentication",
-    "security: { application: { keys: [a] } }",
+    "security: { auth: off, application: { keys: [a] } }",
     "but auth is off",
   ],
   [
@@ -63,7 +63,7 @@ const INVALID_CONFIGS = [
   ],
   [
     "a public bind address without authentication",
-    "bind: 0.0.0.0\nannounce: 10.0.0.5\nsecurity: { tls: on }",
+    "bind: 0.0.0.0\nannounce: 10.0.0.5\nsecurity: { auth: off, tls: on }",
     "without authentication",
   ],
 ] as const;
@@ -89,9 +89,9 @@ describe("security settings", () => {
     });
   });
 
-  it("expands security: on to ACL and TLS, and security: off to the defaults", () => {
+  it("expands security: on to ACL and TLS, and security: off to neither", () => {
     expect(loadSecurity("security: on")).toEqual(loadSecurity("security: { auth: acl, tls: on }"));
-    expect(loadSecurity("security: off")).toEqual(loadSecurity(""));
+    expect(loadSecurity("security: off")).toEqual(loadSecurity("security: { auth: off, tls: off }"));
     const rows = listEffectiveSettings(
       parseTopology("name: a\nsecurity: on", "/w/vedette.yaml", "vedette.yaml"),
     );

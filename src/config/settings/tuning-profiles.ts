@@ -111,7 +111,7 @@ export function getDefaultRedisDirectives(replicas: number): DirectiveSet {
       ["60", "10000"],
     ],
     maxmemory: [["256mb"]],
-    "maxmemory-policy": [["allkeys-lru"]],
+    "maxmemory-policy": [["noeviction"]],
     // Limits all client buffers together to a share of `maxmemory`. Redis allocates the announced length as
     // soon as a SET starts to arrive, and would evict keys to fit it. With this limit it disconnects the
     // client that uses the most memory instead.

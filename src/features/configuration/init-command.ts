@@ -28,20 +28,17 @@ import type { CliOptions } from "../../terminal/options.ts";
 import { listProductionCommands, PRODUCTION_INPUTS, PRODUCTION_NOTES } from "./plan-production-config.ts";
 import { collectProductionSettings } from "./production-answers.ts";
 
-/**
- * The prompt text for each `--security` value. The first is the default, both at the prompt and when there is
- * no prompt.
- */
+/** The prompt text for each `--security` value. The first is the default, for which the file needs no key. */
 const SECURITY_CHOICES = {
-  off: "anyone on this host, without a password (security: off)",
+  default: "clients on this host with a generated password",
   on: "clients with a password, over TLS; passwords and certificates are generated (security: on)",
+  off: "anyone on this host, without a password (security: off)",
 } as const;
 
 /** The same for each `--profile` value. */
 const PROFILE_CHOICES = {
-  cache: "a cache: evict the least recently used keys when memory is full",
-  store:
-    "a store, such as for job queues: never evict keys, and reject writes when memory is full (profile: store)",
+  default: "a store, such as for job queues: never evict keys, and reject writes when memory is full",
+  cache: "a cache: evict the least recently used keys when memory is full (profile: cache)",
 } as const;
 
 /** Whether a runtime needs its own template, because it requires a list of hosts. */
@@ -150,16 +147,16 @@ async function prepareShortFile(
       { next: "omit --security" },
     );
   const security = needsHostList ? "on" : await resolveSecurityChoice(io, options);
-  const profile = security === null ? null : await resolveProfileChoice(io, options);
+  if (security === null) return null;
+  const profile = await resolveProfileChoice(io, options);
   if (profile === null) return null;
-  const isStore = profile === "store";
   const schemaPath = getRelativeSchemaPath(dirname(file));
   const flag = displayPath === "vedette.yaml" ? [] : ["-f", displayPath];
   const up = vedette`up ${flag}`;
   if (needsHostList) {
     const preview = vedette`up --dry-run ${flag}`;
     return {
-      text: renderHostsConfigTemplate(schemaPath, isStore),
+      text: renderHostsConfigTemplate(schemaPath, profile),
       message: `wrote ${displayPath}. Enter your hosts, then run ${formatAdvice(preview)} and ${formatAdvice(up)}`,
       commands: [preview, up],
     };
@@ -167,9 +164,9 @@ async function prepareShortFile(
   const naming = hasClusterWithRoleNames(file) ? "roles" : "numbered";
   if (naming === "roles") io.log("the cluster in this directory keeps its node names (naming: roles)");
   const validate = vedette`validate ${flag}`;
-  const connect = security === "on" ? [vedette`connect-info ${flag}`] : [];
+  const connect = security === "off" ? [] : [vedette`connect-info ${flag}`];
   return {
-    text: renderConfigTemplate({ schemaPath, naming, isSecured: security === "on", isStore, runtime }),
+    text: renderConfigTemplate({ schemaPath, naming, security, profile, runtime }),
     message: [
       `wrote ${displayPath}. Edit it, then run ${formatAdvice(validate)} and ${formatAdvice(up)}`,
       ...connect.map(
@@ -196,34 +193,40 @@ function hasClusterWithRoleNames(file: string): boolean {
  * Returns the security setting from `--security`, a prompt, or the default. Returns null if the user cancels
  * the prompt.
  */
-async function resolveSecurityChoice(io: Io, { security, yes }: CliOptions): Promise<"on" | "off" | null> {
+async function resolveSecurityChoice(
+  io: Io,
+  { security, yes }: CliOptions,
+): Promise<keyof typeof SECURITY_CHOICES | null> {
   if (security === "on" || security === "off") return security;
   if (security !== undefined)
     throw new UsageError(`reading --security ${security}: the value must be on or off`, {
       next: advise`configure other security settings in ${CONFIG_FILE}; see docs/guides/security.md`,
     });
-  if (!io.interactive || yes) return "off";
+  if (!io.interactive || yes) return "default";
   const { promptChoice } = await import("../../terminal/prompts.ts");
   const answer = await promptChoice(
     "Who should have access to this Redis cluster?",
     Object.values(SECURITY_CHOICES),
   );
   if (answer === null) return null;
-  return answer === SECURITY_CHOICES.on ? "on" : "off";
+  return (["on", "off"] as const).find((choice) => SECURITY_CHOICES[choice] === answer) ?? "default";
 }
 
 /** Returns the profile from `--profile`, a prompt, or the default. Returns null if the user cancels the prompt. */
-async function resolveProfileChoice(io: Io, { profile, yes }: CliOptions): Promise<"cache" | "store" | null> {
+async function resolveProfileChoice(
+  io: Io,
+  { profile, yes }: CliOptions,
+): Promise<"default" | "cache" | "store" | null> {
   if (profile === "cache" || profile === "store") return profile;
   if (profile !== undefined)
     throw new UsageError(`reading --profile ${profile}: the value must be cache or store`, {
       next: advise`set other profiles in ${CONFIG_FILE}; see docs/reference/configuration.md`,
     });
-  if (!io.interactive || yes) return "cache";
+  if (!io.interactive || yes) return "default";
   const { promptChoice } = await import("../../terminal/prompts.ts");
-  const answer = await promptChoice("Is this cluster a cache or a store?", Object.values(PROFILE_CHOICES));
+  const answer = await promptChoice("Is this cluster a store or a cache?", Object.values(PROFILE_CHOICES));
   if (answer === null) return null;
-  return answer === PROFILE_CHOICES.store ? "store" : "cache";
+  return answer === PROFILE_CHOICES.cache ? "cache" : "default";
 }
 
 /**

@@ -1,6 +1,6 @@
 import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
+import { describeDurabilityLoss, toAppliedDurability } from "../../cluster/durability-change.ts";
 import { describeEviction, listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
 import { describeRemovedProtections, listProtections } from "../../cluster/protections.ts";
 import type { ConfirmationPrompt } from "../../engine/operation.ts";
@@ -14,12 +14,13 @@ import {
   type ConfigRisk,
 } from "../lifecycle/eviction-check.ts";
 import { createUpPrompt } from "../lifecycle/up.ts";
-import { parseDeployedConfig } from "./deployed-config.ts";
+import { parseDefaultsVersion, parseDeployedConfig } from "./deployed-config.ts";
 import { runOnHost } from "./forward-command.ts";
 import { listClusterMembers } from "./plan-membership.ts";
 import type { Preflight } from "./preflight.ts";
 import type { SshSession } from "./ssh-session.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
+import { assertChangedDefaultsChosen } from "../../config/changed-defaults.ts";
 
 // A host runs a command only after the deployment. These functions obtain its questions and refusals before that.
 
@@ -89,12 +90,20 @@ export function assertRestartCanDeploy(
     });
 }
 
-/** Lists the risks of a deployment, compared with every member's copy of the file. */
+/**
+ * Lists the risks of a deployment, compared with every member's copy of the file.
+ * @throws {UsageError} if the file relies on a default that has changed since the last deployment
+ */
 export async function listDeploymentRisks(preflight: Preflight): Promise<ConfigRisk[]> {
   const { topology, copies } = preflight.deployment;
+  const texts = listClusterMembers(preflight.hosts).flatMap(
+    ({ facts }) => facts.contents["vedette.yaml"] ?? [],
+  );
+  // A host that missed a deployment has an older version.
+  if (texts.length > 0) assertChangedDefaultsChosen(topology, Math.max(...texts.map(parseDefaultsVersion)));
   const losses = listClusterMembers(preflight.hosts).map(({ facts }) => {
     const deployed = parseDeployedConfig(topology.name, facts.contents["vedette.yaml"] ?? "", copies);
-    return describeDurabilityLoss(getEffectiveDurability(deployed), topology);
+    return describeDurabilityLoss(toAppliedDurability(deployed), topology);
   });
   return toConfigRisks({
     eviction: await getDeploymentEvictionWarning(preflight),

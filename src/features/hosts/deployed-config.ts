@@ -13,6 +13,7 @@ import type { Topology } from "../../config/topology.ts";
 import { parseYamlDocument } from "../../config/yaml-document.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
 import { GENERATED_NOTICE } from "../../render/systemd/host-units.ts";
+import { DEFAULTS_VERSION, parseWithDeployedDefaults } from "../../config/changed-defaults.ts";
 
 /** The keys that name a file on the workstation, apart from `include` directives and those of users and receivers. */
 const FILE_KEYS = [
@@ -106,7 +107,15 @@ export function renderDeployedConfig(
       }
     }
   }
-  return { text: `${GENERATED_NOTICE}\n${stringify(config, { lineWidth: 0 })}`, copies };
+  return {
+    text: `${GENERATED_NOTICE}\n# defaults: ${DEFAULTS_VERSION}\n${stringify(config, { lineWidth: 0 })}`,
+    copies,
+  };
+}
+
+/** Returns the `DEFAULTS_VERSION` with which a host's `vedette.yaml` was deployed. */
+export function parseDefaultsVersion(deployedText: string): number {
+  return Number(/^# defaults: (\d+)$/m.exec(deployedText)?.[1] ?? 1);
 }
 
 /**
@@ -143,6 +152,12 @@ export function parseDeployedConfig(
   text: string,
   files: ReadonlyMap<string, string> = new Map(),
 ): Topology {
+  return parseWithDeployedDefaults(text, parseDefaultsVersion(text), (each) =>
+    resolveOnHost(cluster, each, files),
+  );
+}
+
+function resolveOnHost(cluster: string, text: string, files: ReadonlyMap<string, string>): Topology {
   const file = getHostConfigPath(cluster, "vedette.yaml");
   const { value, problems } = parseYamlDocument(text, file);
   const read = (name: string) => {

@@ -1,5 +1,4 @@
 import { randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import * as z from "zod";
@@ -21,6 +20,7 @@ import type { HostProblem } from "./preflight-checks.ts";
 import { HEARTBEAT_TIMEOUT_S, SSH_FAILURE_CODE, waitForSsh, type SshSession } from "./ssh-session.ts";
 import { filterCurrentState, formatStateSummaryProbe, parseStateSummary } from "./state-summary.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
+import { readUserText } from "../../base/user-files.ts";
 
 const STDERR_FD = 2;
 
@@ -79,9 +79,7 @@ export async function selectCommandHost(
   for (const { message } of skipped) io.log(`warning: ${message}; using host ${session.host.name} instead`);
   const deployed = parseDeployedConfig(topology.name, configText);
   const addresses = new Map(deployed.hosts.map(({ name, address }) => [name, address]));
-  if (
-    renderDeployedConfig(topology, readFileSync(topology.file ?? "", "utf8"), addresses).text !== configText
-  )
+  if (renderDeployedConfig(topology, readUserText(topology.file ?? ""), addresses).text !== configText)
     io.log(
       `warning: vedette.yaml differs from the configuration on host ${session.host.name}, which this command uses; run ${formatAdvice(vedette`up --dry-run`)} to see the differences`,
     );
@@ -120,7 +118,7 @@ export async function fetchDeployedAddresses(invocation: WorkstationInvocation):
   const addresses = new Map(
     parseDeployedConfig(topology.name, configText).hosts.map(({ name, address }) => [name, address]),
   );
-  const text = renderDeployedConfig(topology, readFileSync(topology.file ?? "", "utf8"), addresses).text;
+  const text = renderDeployedConfig(topology, readUserText(topology.file ?? ""), addresses).text;
   const { hosts } = parseDeployedConfig(topology.name, text);
   return mapNodes({ ...topology, hosts }, (node) => {
     const { address = node.host, bind = node.bind } = hosts.find(({ name }) => name === node.hostName) ?? {};

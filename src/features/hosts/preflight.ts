@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { UsageError } from "../../base/errors.ts";
 import { advise, shell } from "../../base/remedy.ts";
 import { VERSION } from "../../base/version.ts";
@@ -25,6 +24,7 @@ import type { SshSession } from "./ssh-session.ts";
 import { readLocalPackage, selectHostBuild, type HostBuild, type LocalPackage } from "./vedette-build.ts";
 import { selectAgentKey } from "./agent-key.ts";
 import { planMembershipChange, type MembershipChange } from "./plan-membership.ts";
+import { readUserText } from "../../base/user-files.ts";
 
 /** A host with the changes that it needs. */
 export interface PlannedHost extends ConnectedHost {
@@ -103,11 +103,10 @@ export function createDeployment(
   topology: Topology,
   hosts: readonly InspectedHost[],
   env: NodeJS.ProcessEnv,
-  text = readFileSync(topology.file ?? "", "utf8"),
+  text = readUserText(topology.file ?? ""),
 ): Deployment {
-  const read = (file: string) => readFileSync(file, "utf8");
   const config = renderDeployedConfig(topology, text, selectDefaultAddresses(hosts));
-  const copies = new Map(config.copies.map((copy) => [copy.target, readCopiedFile(copy, read)]));
+  const copies = new Map(config.copies.map((copy) => [copy.target, readCopiedFile(copy, readUserText)]));
   const target = parseDeployedConfig(topology.name, config.text, copies);
   return {
     topology: target,

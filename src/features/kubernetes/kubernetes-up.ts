@@ -8,6 +8,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import {
   assertRollingUpdatePossible,
   getDeployedImages,
+  readDeployedDefaultsVersion,
   readDeployedTopology,
   recordRollbackImage,
   type DeployedImages,
@@ -28,7 +29,7 @@ import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
 import { describeRemovedProtections, listProtections } from "../../cluster/protections.ts";
-import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
+import { describeDurabilityLoss, toAppliedDurability } from "../../cluster/durability-change.ts";
 import { describeEviction, listMemoryChanges } from "../../cluster/memory-change.ts";
 import {
   createRiskRefusal,
@@ -38,6 +39,7 @@ import {
   type RiskConsent,
 } from "../lifecycle/eviction-check.ts";
 import { createUpPrompt } from "../lifecycle/up.ts";
+import { assertChangedDefaultsChosen } from "../../config/changed-defaults.ts";
 
 /** The context of an operation that runs outside Kubernetes and reaches the cluster only through kubectl. */
 export type KubectlContext = Pick<Context, "topology" | "report">;
@@ -49,13 +51,17 @@ const SETTLE_TIMEOUT = "2m";
 /** How long to wait for the Sentinels to discover each other once their pods are ready, in ms. */
 const QUORUM_TIMEOUT_MS = 120_000;
 
-/** Lists the risks of deploying the topology. */
+/**
+ * Lists the risks of deploying the topology.
+ * @throws {UsageError} if the file relies on a default that has changed since the last deployment
+ */
 export async function listPodConfigRisks(topology: Topology): Promise<ConfigRisk[]> {
   const deployed = await readDeployedTopology(topology);
   if (deployed === null) return [];
+  assertChangedDefaultsChosen(topology, await readDeployedDefaultsVersion(topology));
   return toConfigRisks({
     eviction: await getPodEvictionWarning(deployed, topology),
-    durability: describeDurabilityLoss(getEffectiveDurability(deployed), topology),
+    durability: describeDurabilityLoss(toAppliedDurability(deployed), topology),
   });
 }
 

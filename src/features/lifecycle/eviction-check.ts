@@ -14,6 +14,7 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { toMasterMemory } from "../../cluster/redis-status.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import { assertDefaultsUnchanged } from "../../engine/actions/changed-defaults.ts";
 
 // Only `up` applies a change that evicts keys or lowers the durability. A command that restarts nodes would apply it
 // without asking, and to the replicas first, none of which could then be promoted if it evicts keys.
@@ -86,7 +87,7 @@ export function createRiskRefusal(
 }
 
 /**
- * Throws if applying `vedette.yaml` could evict keys or would lower the durability.
+ * Throws if applying `vedette.yaml` could evict keys, would lower the durability, or relies on a changed default.
  * @param nodes the nodes that would apply it (default: all)
  */
 export async function assertNoConfigRisks(
@@ -94,6 +95,7 @@ export async function assertNoConfigRisks(
   activity: string,
   nodes?: readonly NodeId[],
 ): Promise<void> {
+  assertDefaultsUnchanged(ctx);
   const risks = await listConfigRisks(ctx, nodes);
   if (risks.length === 0) return;
   throw createRiskRefusal(

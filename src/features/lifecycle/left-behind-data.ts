@@ -23,7 +23,7 @@ export function assertNameUnchanged(topology: Topology): void {
     if (marker?.name !== name || !isMarkerOfConfigFile(topology, dir, marker)) continue;
     throw createRefusalError(
       `starting cluster ${topology.name}: this configuration has run under the name ${name}, whose state is in ${dir}, and the new name would start an empty cluster`,
-      advise`set ${setting("name", name)} in ${CONFIG_FILE} again. To rename the cluster, then run ${vedette`backup`} and ${vedette`down`}, change the name, and run ${vedette`restore ID`} with that backup; to delete it, run ${vedette`clean`} before you change the name`,
+      advise`set ${setting("name", name)} in ${CONFIG_FILE} again. To rename the cluster, then stop its clients, run ${vedette`backup`} and ${vedette`down`}, change the name, run ${vedette`restore ID`} with that backup, and give the clients the new name and credentials (${vedette`connect-info`}); to delete it, run ${vedette`clean`} before you change the name`,
     );
   }
 }

@@ -1,6 +1,7 @@
+import { dirname } from "node:path";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import { advise, joinAdvice, setting, vedette, type Advice } from "../../base/remedy.ts";
+import { advise, shell, joinAdvice, setting, vedette, type Advice } from "../../base/remedy.ts";
 import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/interface/node-records.ts";
 import type { DataOrphaningSettingChange } from "../../runtimes/shared/node-data/orphaned-data.ts";
 import {
@@ -112,7 +113,9 @@ function suggestFix({ setting, oldValue, move }: DataOrphaningSettingChange): Ad
     case "dir":
     case "appenddirname":
     case "dbfilename":
-      return `${move?.targetHasData === true ? "move the older data elsewhere, " : ""}stop the cluster if it is running, and move each node's data to its new path (mkdir -p, then mv); or revert the setting`;
+      if (move === null) return "revert the setting";
+      // Without -T, mv would put the data inside an existing directory, where no node finds it.
+      return advise`${move.targetHasData ? "move the older data elsewhere, " : ""}stop the cluster if it is running, and move each node's data as in ${shell`mkdir -p ${dirname(move.to)} && mv -T ${move.from} ${move.to}`}; or revert the setting`;
     case "appendonly":
       return advise`run ${vedette`up`}, which changes appendonly without data loss; if ports or security settings have changed too, run ${vedette`down`} first`;
     case "appendfilename":

@@ -57,7 +57,7 @@ export function checkMasterFiles(
   const complete = comparisons.find((each) => each.recorded.wasInSync && !hasLostWrites(each));
   const keepLastWrites =
     complete === undefined
-      ? advise`put the files of ${master} back and run the command again, or run ${vedette`restore latest`}`
+      ? advise`to keep the last writes, put the files of ${master} back and run the command again, or run ${vedette`up --force-master NODE`} with a replica that still has them; otherwise run ${vedette`restore latest`}`
       : advise`to keep the last writes, run ${vedette`up --force-master ${complete.node}`}`;
   const present = own.position === null ? comparisons.find(hasReplacedFiles) : own;
   const lines = comparisons.map((each) => `  ${each.node} ${describeFiles(each)}`);

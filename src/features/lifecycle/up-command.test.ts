@@ -18,11 +18,11 @@ it("shows addresses and suggested commands after starting the cluster", () => {
 
 it.each([
   [
-    "name: shop",
+    "profile: cache",
     ["  keys are evicted above 256 MiB (allkeys-lru); for job queues or primary data, set profile: store"],
   ],
-  ["profile: store", []],
-  ["redis: { config: { maxmemory: 0 } }", []],
+  ["name: shop", []],
+  ["profile: cache\nredis: { config: { maxmemory: 0 } }", []],
 ])("says in one line whether a cluster with %s evicts keys", (yaml, expected) => {
   const options = { steps: startSteps, ms: 0, colors: NO_COLORS, program: "vedette" };
   const lines = renderUpSummary(parseTestTopology(yaml).topology, snapshot, options).split("\n");

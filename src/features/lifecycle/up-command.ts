@@ -11,7 +11,6 @@ import {
   getGrafanaPasswordFile,
 } from "../../runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { usesExpiringS3Credentials } from "../../runtimes/shared/os/child-environment.ts";
-import { areServersRunAsRoot } from "../../config/server-user.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
@@ -37,10 +36,6 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
   if (!options.dryRun && request.supervisor && usesExpiringS3Credentials(ctx.topology, process.env))
     io.log(
       `the temporary AWS credentials (AWS_SESSION_TOKEN) expire within hours, after which every scheduled backup will fail; run ${formatAdvice(vedette`up`)} with long-lived credentials, such as those of a dedicated backup user, or use the host's IAM role`,
-    );
-  if (areServersRunAsRoot(ctx.topology, process.geteuid?.()))
-    warn(
-      "warning: Redis and Sentinel run as root, so an attacker who exploits them controls this host; run Vedette as an unprivileged user",
     );
   return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, upOperation), request, {
     plan: ({ steps }, colors) => renderPlanSteps("up", steps, colors),

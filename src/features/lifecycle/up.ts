@@ -53,6 +53,7 @@ import {
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 import { assertFileSystemsSupported } from "../../engine/file-system-preconditions.ts";
 import { assertStateDirPresent, recordStateLocation } from "../../state/state-location.ts";
+import { assertDefaultsUnchanged } from "../../engine/actions/changed-defaults.ts";
 
 export interface UpOptions {
   supervisor: boolean;
@@ -205,6 +206,7 @@ interface UpResult {
 export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   propose: async (ctx, request, isShown) => {
     assertStateDirPresent(ctx.topology, `starting cluster ${ctx.topology.name}`);
+    assertDefaultsUnchanged(ctx);
     assertNameUnchanged(ctx.topology);
     await assertHostsAvailableForUp(ctx, request);
     await assertAccessUnchangedForUp(ctx); // before secrets are generated for the new settings

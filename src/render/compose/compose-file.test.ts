@@ -5,7 +5,7 @@ import { parse } from "yaml";
 import { loadTopology, parseTopology } from "../../config/load-topology.ts";
 import { getDockerNetworkName } from "../../config/settings/docker-settings.ts";
 import type { Topology } from "../../config/topology.ts";
-import { renderComposeFile, renderComposeOverride } from "./compose-file.ts";
+import { renderComposeFile, renderComposeOverride, getComposeDefaultsVersion } from "./compose-file.ts";
 import { renderDockerFiles } from "./docker-config-files.ts";
 import { ENGINE_IMAGES } from "../../config/settings/default-images.ts";
 import { readStandaloneScript } from "../../runtimes/control-plane/package-files.ts";
@@ -63,6 +63,13 @@ delete schema["$schema"];
 const isCompose = ajv.compile<ComposeFile>(schema);
 
 describe("default Compose file", () => {
+  it("says that it is an open cache, which tells it from a file of the previous defaults", () => {
+    const text = readFileSync("docker-compose.yml", "utf8");
+    const statement = "# It is a 256mb cache that evicts keys (allkeys-lru), without a password.\n";
+    expect(text).toContain(statement);
+    expect([text, text.replace(statement, ""), ""].map(getComposeDefaultsVersion)).toEqual([2, 1, 2]);
+  });
+
   it("matches the committed docker-compose.yml and the files that it mounts", async () => {
     const { topology } = loadTopology(null, process.cwd(), "docker");
     const script = readStandaloneScript("node-start.sh");
@@ -182,7 +189,7 @@ describe("node services", () => {
   });
 
   it("requires PONG in the health check, because redis-cli also exits with 0 on NOAUTH and LOADING", () => {
-    expect(getService(renderAndParse(), "redis-master").healthcheck.test).toEqual([
+    expect(getService(renderAndParse("security: off"), "redis-master").healthcheck.test).toEqual([
       "CMD-SHELL",
       'test "$$(redis-cli -h 127.0.0.1 -p 6379 ping)" = PONG',
     ]);

@@ -13,7 +13,13 @@ import {
   getVolumeName,
   getContainerName,
 } from "../../config/settings/docker-settings.ts";
-import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../../config/topology.ts";
+import {
+  listAllNodes,
+  usesBridgeNetwork,
+  type ClusterNode,
+  type Topology,
+  getDirectiveValue,
+} from "../../config/topology.ts";
 import {
   createMonitoringComposeSecrets,
   createMonitoringComposeService,
@@ -38,6 +44,7 @@ import {
   listTlsMounts,
 } from "./compose-node-service.ts";
 import { createProxyComposeSecrets, createProxyComposeService } from "./compose-proxy.ts";
+import { DEFAULTS_VERSION } from "../../config/changed-defaults.ts";
 
 export interface ComposeRenderOptions {
   /** The path of the password file, relative to the Compose file; null if the cluster has no password. */
@@ -219,9 +226,23 @@ const SECTION_COMMENTS: Record<string, string> = {
   volumes: " Data, and the working copies of the configuration files that Redis and Sentinel rewrite.",
 };
 
+/** States what a reader of the file must know before storing data in the cluster. */
+function describeDataAndAccess({ redis, security }: Topology): string {
+  const [node] = redis.nodes;
+  const [size, policy] = ["maxmemory", "maxmemory-policy"].map((name) => getDirectiveValue(node, name));
+  const kind = policy === "noeviction" ? "store that evicts no key" : `cache that evicts keys (${policy})`;
+  return `It is a ${size} ${kind}, ${security.auth === "off" ? "without" : "with"} a password.`;
+}
+
+/** Returns the `DEFAULTS_VERSION` of a generated Compose file. Before version 2, it lacked the line of `describeDataAndAccess`. */
+export function getComposeDefaultsVersion(text: string): number {
+  return /^# Runs the Redis cluster .*\n# This file /.test(text) ? 1 : DEFAULTS_VERSION;
+}
+
 function addComments(doc: Document, topology: Topology): void {
   doc.commentBefore =
     ` Runs the Redis cluster ${topology.name} in containers. Start it with \`vedette up --runtime docker\` or plain \`docker compose up -d\`.\n` +
+    ` ${describeDataAndAccess(topology)}\n` +
     " This file and config/docker/ are generated from vedette.yaml by `vedette render --runtime docker`.\n" +
     " Edit vedette.yaml instead of these files. See docs/guides/docker.md for details.";
   if (!isMap(doc.contents)) return;

@@ -39,7 +39,7 @@ export function buildAlertRules(topology: Topology, monitoring: MonitoringSettin
   return ALERT_NAMES.flatMap((alert): AlertRule[] => {
     const settings = monitoring.alerts[alert];
     if (settings === null || (replicas === 0 && REPLICATION_ALERTS.has(alert))) return [];
-    if (FULL_MEMORY_ALERTS.has(alert) && isCacheByDesign(topology)) return [];
+    if (FULL_MEMORY_ALERTS.has(alert) && !settings.isExplicit && isCacheByDesign(topology)) return [];
     const { expr, ...template } = ALERT_TEMPLATES[alert];
     const threshold = settings.threshold ?? 0;
     const params = {
@@ -81,7 +81,7 @@ export const REPLICATION_ALERTS: ReadonlySet<AlertName> = new Set([
   "RedisReplicaLinkFlapping",
 ]);
 
-/** These alerts do not apply to a cache that is meant to be full. */
+/** These alerts do not apply to a cache that is meant to be full, unless the file names them. */
 export const FULL_MEMORY_ALERTS: ReadonlySet<AlertName> = new Set([
   "RedisMemoryHigh",
   "RedisMemoryFillingUp",

@@ -45,7 +45,7 @@ describe("haproxy.cfg", () => {
 
   it("listens only on the configured ports and addresses", () => {
     const text = renderConfig(
-      createTopology("proxy: { writePort: 7000, readPort: off, bind: [127.0.0.1, '::1'] }"),
+      createTopology("security: off\nproxy: { writePort: 7000, readPort: off, bind: [127.0.0.1, '::1'] }"),
     );
     expect(getSection(text, "frontend write")).toEqual([
       "bind 127.0.0.1:7000",

@@ -72,6 +72,8 @@ import {
   SUPERVISOR_OWN_PROBLEMS_KEY,
 } from "./supervisor/supervisor-records.ts";
 import { getLogSettingsOf, runsAsServerUser } from "../../config/server-user.ts";
+import { DEFAULTS_VERSION } from "../../config/changed-defaults.ts";
+import { ignoreStoredFilesInGit } from "../../state/git-ignore.ts";
 
 // The parts of a runtime that work on the host where commands run, regardless of where the nodes run.
 
@@ -136,8 +138,19 @@ export function createStateDirectoryBinding(
   return {
     describeAddressDrift,
     assertLogDirUsable: () => assertLogDirUsable(getLogSettingsOf(topology, "vedette"), paths),
-    getAppliedDurability: () => readStateDirMarker(paths)?.durability ?? null,
     getAppliedProtections: () => readStateDirMarker(paths)?.protections ?? [],
+
+    getAppliedDurability() {
+      const marker = readStateDirMarker(paths);
+      if (marker?.durability === undefined) return null;
+      const dataNodes = marker.nodes.filter(({ id }) => !/(?:^|-)sentinel-/.test(id));
+      return { level: marker.durability, replicas: dataNodes.length - 1 };
+    },
+
+    getAppliedDefaultsVersion(): number {
+      const marker = readStateDirMarker(paths);
+      return marker === null ? DEFAULTS_VERSION : (marker.defaults ?? 1);
+    },
 
     wasStarted(): boolean {
       return readStateDirMarker(paths) !== null;
@@ -155,6 +168,7 @@ export function createStateDirectoryBinding(
         await updateAddresses?.(readRecordedNodeAddresses(paths));
       }
       writeStateDirMarker(topology, paths);
+      ignoreStoredFilesInGit(topology);
       applyLogDirSettings(getLogSettingsOf(topology, "vedette"), paths);
     },
 

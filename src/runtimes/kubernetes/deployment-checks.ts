@@ -12,6 +12,7 @@ import type { Topology } from "../../config/topology.ts";
 import { checkEngineUnchanged } from "../../config/settings/server-engine.ts";
 import { Kubectl, KubectlOperation } from "./kubectl.ts";
 import { computeRolloutStatus } from "./rollout.ts";
+import { parseWithDeployedDefaults } from "../../config/changed-defaults.ts";
 
 /**
  * Returns the StatefulSet of the data nodes, or null if there is none. Throws if a Helm release manages the
@@ -53,6 +54,11 @@ const RECORDED_IMAGE: ObjectField = [
   "topology",
   ".metadata.annotations.vedette\\.io/server-image",
 ];
+const DEFAULTS_VERSION_FIELD: ObjectField = [
+  "configmap",
+  "topology",
+  ".metadata.annotations.vedette\\.io/defaults",
+];
 const FIRST_POD_IMAGE: ObjectField = ["pod", "redis-0", '.spec.containers[?(@.name=="redis")].image'];
 
 /** Returns "" if the object or its field does not exist. */
@@ -67,10 +73,17 @@ export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<stri
   return readField(kubectl, name, DEPLOYED_CONFIG);
 }
 
+/** Returns the `DEFAULTS_VERSION` with which an existing cluster was deployed. */
+export async function readDeployedDefaultsVersion({ kubernetes, name }: Topology): Promise<number> {
+  return Number((await readField(new Kubectl(kubernetes), name, DEFAULTS_VERSION_FIELD)) || 1);
+}
+
 /** Returns the deployed configuration, or null if there is none. */
 export async function readDeployedTopology(topology: Topology): Promise<Topology | null> {
   const text = await readDeployedConfig(new Kubectl(topology.kubernetes), topology.name);
-  return text === "" ? null : parseDeployedConfig(topology, text);
+  if (text === "") return null;
+  const version = await readDeployedDefaultsVersion(topology);
+  return parseWithDeployedDefaults(text, version, (each) => parseDeployedConfig(topology, each));
 }
 
 /**

@@ -15,7 +15,7 @@ import {
   type RunningPeer,
 } from "./running-peers.ts";
 
-const [node] = parseTestTopology("runtime: kubernetes").topology.redis.nodes;
+const [node] = parseTestTopology("runtime: kubernetes\nprofile: cache").topology.redis.nodes;
 const ACL = { username: "operator", password: "secret", tls: null };
 const INFO = { info: "tcp_port:6379\r\nrole:slave\r\n" };
 const [AUTH, CLOSED, TIMEOUT] = [{ error: "auth" }, { error: "closed" }, { error: "timeout" }] as const;

@@ -66,7 +66,10 @@ const createStore = () => new DirectoryBackupStore(dir);
 const takeBackup = (ctx: Context, signal: AbortSignal, request: Partial<BackupRequest> = {}) =>
   backupWith(ctx, { store: createStore(), from: null, full: false, ...request }, signal);
 const neverAborted = new AbortController().signal;
-const listBackupFiles = () => readdirSync(dir).toSorted();
+const listBackupFiles = () =>
+  readdirSync(dir)
+    .filter((name) => name !== ".gitignore")
+    .toSorted();
 
 /**
  * Returns a digest of the serialized value and the expiry time of every key in databases 0 and 3, keyed by
@@ -392,9 +395,7 @@ describe("failed and concurrent backups", () => {
       const result = await runVedetteInProcess(cluster.dir, "backup", "--json");
       expect(result.code, result.err).toBe(0);
       const manifest = JSON.parse(result.out) as BackupManifest;
-      expect(readdirSync(dir).toSorted()).toEqual(
-        [...leftoverFiles, `${manifest.id}.json`, manifest.file].toSorted(),
-      );
+      expect(listBackupFiles()).toEqual([...leftoverFiles, `${manifest.id}.json`, manifest.file].toSorted());
       expect(listWorkDirs()).toEqual([]);
     },
   );

@@ -20,6 +20,7 @@ import { reserveTestPorts, LiveCluster, LONG_DOWN_AFTER_YAML } from "../../suppo
 import { tryNodeCommand, sendPlaintextProbe, listClusterSecrets } from "../../support/access-probes.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
+import { reloadNodeCertificate } from "../../../src/engine/actions/node-settings.ts";
 
 const DAY_MS = 86_400_000;
 const now = Date.now();
@@ -339,7 +340,7 @@ describe("cluster with ACL users and TLS", () => {
       const pair = await issueCertificate(ca, expiringRequest);
       writeFileSync(getTlsPath(`${replica}.key`), pair.key);
       writeFileSync(getTlsPath(`${replica}.crt`), pair.cert);
-      await cluster.call(replica, "CONFIG", "SET", "tls-cert-file", getTlsPath(`${replica}.crt`));
+      await reloadNodeCertificate(cluster.ctx, replica);
       const listExpiringNodes = async () =>
         (
           JSON.parse((await run("status", "--json")).out) as { findings: { code: string; node: string }[] }

@@ -79,7 +79,7 @@ it("leaves noeviction and lowers the durability only with consent, although the 
   // With two replicas, these levels have the same directives.
   edit("durability: confirmed", "durability: fenced");
   await expectRefusals("durability");
-  edit("durability: fenced", "");
+  edit("durability: fenced", "durability: async");
   edit("noeviction", "allkeys-lru");
   await expectRefusals("eviction,durability", "doctor --fix");
   expect((await run("up", "--accept", "eviction")).code).toBe(2);
@@ -94,7 +94,7 @@ it("leaves noeviction and lowers the durability only with consent, although the 
 
 it("restarts a crashed node with its fence if the supervisor has read a declined edit", async () => {
   const { cluster, edit } = await startFilledCluster("durability: confirmed");
-  edit("durability: confirmed", "");
+  edit("durability: confirmed", "durability: async");
   // A certificate renewal or a password rotation restarts the supervisor like this.
   await cluster.runtime.supervisor.stop(5_000);
   await LiveCluster.open(cluster.dir).runtime.supervisor.start();

@@ -29,6 +29,7 @@ import {
 } from "../../support/host-crash.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
+import { STOPPED_FILES_RECORD } from "../../../src/state/stop-record.ts";
 
 // The longer scenarios of core/outdated-files.test.ts.
 
@@ -162,6 +163,8 @@ describe.each([
       await waitForObservations();
       await runOrFail(cluster, "down", "--yes");
       execFileSync("sh", ["-ec", script, "sh", dir, join(cluster.dir, "snapshot")]);
+      // With this record, `up` refuses the files. A node that starts without `up`, as in a pod, cannot read it.
+      await cluster.runtime.store.update(STOPPED_FILES_RECORD, () => ({}));
       await runOrFail(cluster, "up", "--yes");
       await waitForObservations();
       await systemClock.sleep(5_000); // allow-sleep: a copy has no verdict for its first 3 s

@@ -1,11 +1,13 @@
 import { spawnSync } from "node:child_process";
 import {
+  chmodSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
   readFileSync,
+  readdirSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -50,9 +52,10 @@ describe("vedette doctor on a cluster that evicts keys", () => {
 
   it("warns about job queues, but not about similar keys or with noeviction", async () => {
     onTestFinished(async () => {
-      await setPolicy("allkeys-lru");
+      await setPolicy("noeviction");
       await cluster.call(await cluster.getMaster(), "FLUSHALL");
     });
+    await setPolicy("allkeys-lru");
     await write(
       "redis.call('SADD', 'queues', 'a'); for i = 1, 3000 do redis.call('SET', 'bull:price:' .. i, 1) end",
     );
@@ -135,6 +138,7 @@ describe("configuration drift", () => {
   it("reports CONFIG_UNSAVED when a Sentinel cannot write its configuration file", async () => {
     const dir = cluster.runtime.paths.sentinel("redis-sentinel-3");
     renameSync(dir, `${dir}.away`);
+    chmodSync(`${dir}.away`, 0o700); // a server of root follows the directory through its descriptor
     await cluster.call("redis-sentinel-3", "SENTINEL", "FLUSHCONFIG").catch(() => null);
     const finding = await harness.waitForOnlyFinding("CONFIG_UNSAVED redis-sentinel-3");
     expect(finding.action).toContain("vedette restart redis-sentinel-3");
@@ -246,7 +250,8 @@ describe("client behavior", () => {
 describe("host problems", () => {
   it("reports FILE_LIMIT when a node's open file limit is too low", async () => {
     const pid = (await cluster.observe()).nodes[1]?.pid;
-    const limited = spawnSync("prlimit", ["--pid", String(pid), "--nofile=1000:"]);
+    const { uid, gid } = statSync(`/proc/${pid}`);
+    const limited = spawnSync("prlimit", ["--pid", String(pid), "--nofile=1000:"], { uid, gid });
     expect(limited.status).toBe(0);
     const finding = await harness.waitForOnlyFinding("FILE_LIMIT redis-slave-1");
     expect(finding.action).toContain("vedette restart redis-slave-1");

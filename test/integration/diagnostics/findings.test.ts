@@ -54,7 +54,7 @@ it("reports only informational findings for a healthy cluster", async () => {
   const ignoredCodes = ["SUPERVISOR_DOWN", "SLOW_COMMANDS"];
   const advice = (await harness.listFindings()).filter(({ code }) => !ignoredCodes.includes(code));
   expect(advice.map(({ code, severity }) => `${severity} ${code}`)).toEqual(
-    ["ONE_HOST", "EVICTION_ENABLED", "NO_BACKUP", "NO_WRITE_FENCE"].map((code) => `info ${code}`),
+    ["ONE_HOST", "NO_BACKUP", "NO_WRITE_FENCE"].map((code) => `info ${code}`),
   );
 });
 

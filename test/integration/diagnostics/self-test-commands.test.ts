@@ -31,7 +31,7 @@ const shared = useSharedCluster(() => {
     "redis: { port: BASE, config: { maxmemory: 256mb } }",
     "sentinel: { port: SENTINELS, downAfter: 2s, failoverTimeout: 2s, periods: { info: 500ms, publish: 300ms } }",
   ];
-  return LiveCluster.createAndStart(`${yaml.join("\n")}\n`);
+  return LiveCluster.createAndStart(`${yaml.join("\n")}\nprofile: cache\n`);
 });
 let cluster: LiveCluster;
 

@@ -14,9 +14,10 @@ import { renderAdvice } from "../../../src/base/remedy.ts";
 import { describeConfigProblem } from "../../../src/config/config-problems.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-dry-run-"));
+chmodSync(dir, 0o755); // the servers of root have another user
 afterAll(() => removeTree(dir));
 
-function writeFixture(name: string, text: string, mode = 0o600): string {
+function writeFixture(name: string, text: string, mode = 0o644): string {
   const path = join(dir, name);
   mkdirSync(join(path, ".."), { recursive: true });
   writeFileSync(path, text);
@@ -32,7 +33,8 @@ async function findProblems(
   yaml: string,
   overrides: Partial<ConfigValidationSandbox> = { readCache: () => null },
 ): Promise<string[]> {
-  const { topology } = parseTopology(yaml.replaceAll("DIR", dir), join(dir, "vedette.yaml"), "vedette.yaml");
+  const text = yaml.includes("security:") ? yaml : `${yaml}\nsecurity: off`;
+  const { topology } = parseTopology(text.replaceAll("DIR", dir), join(dir, "vedette.yaml"), "vedette.yaml");
   const sandbox = {
     ...createLocalValidationSandbox(topology, requireRedisBinaries(topology)),
     ...overrides,
@@ -45,9 +47,9 @@ async function findProblems(
   );
 }
 
-writeFixture("password", "hunter2\n");
-writeFixture("on call/page.sh", "#!/bin/sh\necho called >>DIR/called\n".replace("DIR", dir), 0o700);
-writeFixture("page.sh", `#!/bin/sh\necho called >>${dir}/called\n`, 0o700);
+writeFixture("password", "hunter2\n", 0o600);
+writeFixture("on call/page.sh", "#!/bin/sh\necho called >>DIR/called\n".replace("DIR", dir), 0o755);
+writeFixture("page.sh", `#!/bin/sh\necho called >>${dir}/called\n`, 0o755);
 writeFixture("a user.conf", "# people\nmaxclients 500\nuser app on nopass ~* +@all\n");
 writeFixture("wrong.conf", "maxclients 500\nmaxmemory lots\n");
 writeFixture("harmless.conf", "maxclients 500\n");
@@ -60,6 +62,7 @@ writeFixture("whole.acl", "user default on >hunter2 ~* &* +@all\nuser app on nop
 describe("valid configuration", () => {
   it.each([
     "",
+    "security: { auth: acl }\n",
     "profile: cache\nsize: small\nfailover: { detection: fast }\n",
     "security: { passwordFile: password }\n",
     "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/whole.acl } }\n",

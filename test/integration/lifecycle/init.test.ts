@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { openTerminal } from "../../support/terminal-session.ts";
+import { loadTopology } from "../../../src/config/load-topology.ts";
 
 const [ENTER, DOWN, CTRL_C] = ["\r", "\u001B[B", "\u0003"];
 
@@ -21,15 +22,24 @@ const readProfile = (dir: string) =>
 
 it.each([
   { args: "--security off", keys: ENTER, expected: "the default profile" },
-  { args: "--security off", keys: DOWN + ENTER, expected: "store" },
-  { args: "--runtime hosts", keys: DOWN + ENTER, expected: "store" },
+  { args: "--security off", keys: DOWN + ENTER, expected: "cache" },
+  { args: "--runtime hosts", keys: DOWN + ENTER, expected: "cache" },
   { args: "--security off", keys: CTRL_C, expected: "no file" },
 ])("init $args asks for cache or store, and writes $expected", async ({ args, keys, expected }) => {
   const dir = createDir();
   const terminal = openTerminal(`${resolve("vedette")} init ${args}`, dir);
-  await terminal.typeAfter("a cache or a store?", keys);
+  await terminal.typeAfter("a store or a cache?", keys);
   await terminal.readAll();
   expect(readProfile(dir)).toBe(expected);
+});
+
+it.each([
+  [[], { auth: "acl", tls: null }],
+  [["--security", "off"], { auth: "off" }],
+])("init %j writes a file with the security %j", async (args, security) => {
+  const dir = createDir();
+  await runVedetteInProcess(dir, "init", ...args);
+  expect(loadTopology(null, dir).topology.security).toMatchObject(security);
 });
 
 it("init takes the answer from --profile, and refuses another value", async () => {

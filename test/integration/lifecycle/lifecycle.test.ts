@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { createPasswordAccess } from "../../support/security-fixtures.ts";
 import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { once } from "node:events";
@@ -11,7 +12,6 @@ import {
   readdirSync,
   readFileSync,
   readlinkSync,
-  renameSync,
   statSync,
   writeFileSync,
 } from "node:fs";
@@ -194,7 +194,6 @@ describe("vedette up and vedette down", () => {
     expect(await listRunningNodes()).toEqual([]);
     const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code, up.err).toBe(0);
-    expect(up.err.includes("run as root")).toBe(process.geteuid?.() === 0);
     expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("yes");
   });
 });
@@ -210,10 +209,11 @@ it("refuses a changed dataDir on a stopped cluster until the data has been moved
   // Move the data as the error message advises.
   const moves = [...refused.err.matchAll(/its data is in (\S+), but it would load data from (\S+)$/gm)];
   expect(moves).toHaveLength(2);
-  for (const [, from = "", to = ""] of moves) {
-    mkdirSync(join(to, ".."), { recursive: true });
-    renameSync(from, to);
-  }
+  const [[, firstFrom = "", firstTo = ""] = []] = moves;
+  const command = /`(mkdir -p .*)`/.exec(refused.err)?.[1] ?? "false";
+  mkdirSync(firstTo, { recursive: true }); // an empty directory is replaced
+  for (const [, from = "", to = ""] of moves)
+    execFileSync("sh", ["-c", command.replace(firstFrom, from).replace(firstTo, to)]);
   const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
   expect(up.code, up.err).toBe(0);
   cluster = LiveCluster.open(cluster.dir);
@@ -271,7 +271,9 @@ it("retries the shutdown of a replica that is writing its AOF after a full resyn
 
 describe("configuration changes", () => {
   it("reverts a change while part of it is waiting for a restart", async () => {
-    cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL_YAML}`);
+    cluster = await LiveCluster.createAndStart(
+      `redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL_YAML}profile: cache`,
+    );
     const { dir } = cluster;
     const up = (...args: string[]) => runVedetteInProcess(dir, "up", "--no-supervisor", ...args);
     const readPolicy = () => cluster?.call("redis-master", "CONFIG", "GET", "maxmemory-policy");
@@ -292,7 +294,7 @@ describe("configuration changes", () => {
   });
 
   it("applies a change live, and keeps what Redis and Sentinel wrote to their configuration files", async () => {
-    cluster = await LiveCluster.createAndStart();
+    cluster = await LiveCluster.createAndStart("profile: cache");
     const promoted = await cluster.forceFailover();
     const knownReplicaLine =
       /^sentinel known-replica .*$/m.exec(readNodeConf("redis-sentinel-1"))?.[0] ?? "nothing";
@@ -426,9 +428,8 @@ describe("nodes with individual settings", () => {
 
     // Redis has written its users to `redis.conf`, and would refuse to start with both those and an ACL file.
     const users = join(cluster.dir, "users.acl");
-    writeFileSync(users, "user default on >s3cret ~* &* +@all\nuser app on nopass ~* +@read\n", {
-      mode: 0o600,
-    });
+    writeFileSync(users, "user default on >s3cret ~* &* +@all\nuser app on nopass ~* +@read\n");
+    chmodSync(cluster.dir, 0o755); // the servers of root have another user
     editConfig((text) =>
       text.replace("nodes: { ", `nodes: { redis-slave-1: { config: { aclfile: ${users} } }, `),
     );

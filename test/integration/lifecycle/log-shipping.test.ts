@@ -59,22 +59,28 @@ it.skipIf(process.geteuid?.() !== 0)(
     expect(healthyLog).toContain("supervisor started");
     expect(healthyLog).not.toMatch(/Z (?:WARN|ERROR|FATAL) /);
     await run("switchover", "--yes");
-    const master = await cluster.getMaster();
     const listPids = async () => (await cluster.runtime.nodes.inspect()).map(({ pid }) => pid);
     const pids = await listPids();
 
     const settings = `logs: { format: json, dir: ${dir}, group: ${SHIPPER.gid}, maxSize: 1kb, keep: 50 }\n`;
     appendFileSync(join(cluster.dir, "vedette.yaml"), settings);
-    await run("up");
+    expect((await runVedetteInProcess(cluster.dir, "up")).err).toMatch(/logfile .* requires a restart/);
     expect(await listPids()).toEqual(pids);
     expect(await run("history", "--failovers")).toMatch(/sources .*redis-sentinel-\d/);
+    await run("restart", "--yes"); // the servers of root keep their logs open
+    const master = await cluster.getMaster();
 
     // Rotation, both by renaming and by copying.
     for (let i = 0; i < 10; i += 1) await fetch(`http://127.0.0.1:${port}/share/guessed-token`);
     const rotated = [`${master}.log.1`, "redis-sentinel-1.log.1", "supervisor.log.1", "redis-console.log.1"];
     await expect.poll(listLogs, WAIT).toEqual(expect.arrayContaining(rotated));
     await cluster.call(master, "BGREWRITEAOF");
-    await expect.poll(() => readAs(SHIPPER, join(dir, `${master}.log`)), WAIT).toContain("rewrit");
+    await expect
+      .poll(
+        () => [`${master}.log`, rotated[0]!].map((name) => readAs(SHIPPER, join(dir, name))).join(""),
+        WAIT,
+      )
+      .toContain("rewrit");
     expect(listUnreadable()).toEqual([]);
     expect(readAs(SHIPPER, join(dir, "redis-console.log.1"))).toContain(
       '"event":"login-failed","client":"127.0.0.1"',
@@ -107,6 +113,6 @@ it.skipIf(process.geteuid?.() !== 0)(
     writeFileSync(join(dir, "positions.yaml"), "");
     await run("clean", "--yes");
     expect(existsSync(cluster.topology.stateDir)).toBe(false);
-    expect(readdirSync(dir)).toEqual([".vedette-owner", "positions.yaml"]);
+    expect(readdirSync(dir)).toEqual([".gitignore", ".vedette-owner", "positions.yaml"]);
   },
 );

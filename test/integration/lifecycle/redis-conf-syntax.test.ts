@@ -141,6 +141,7 @@ sentinel:
   count: 1
   port: ${port + 10}
   config: { master-reboot-down-after-period: 0, maxclients: 500, announce-hostnames: no }
+security: off
 `;
       const plain = `redis: { replicas: 1, port: ${port + 20} }\nsentinel: { port: ${port + 30} }\n`;
       for (const text of [full, plain]) {

@@ -17,6 +17,7 @@ import {
 } from "../../support/monitored-cluster.ts";
 import { KEY_COUNT_BASELINE_RECORD, getScheduledRunRecord } from "../../../src/state/state-records.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
+import { reloadNodeCertificate } from "../../../src/engine/actions/node-settings.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -385,7 +386,7 @@ describe("alerts triggered by real conditions", () => {
         renameSync(getTlsPath("ca.key"), getTlsPath("ca.key.away"));
         writeFileSync(getTlsPath(`${id}.key`), pair.key);
         writeFileSync(getTlsPath(`${id}.crt`), pair.cert);
-        await call(id, "CONFIG", "SET", "tls-cert-file", getTlsPath(`${id}.crt`));
+        await reloadNodeCertificate(cluster.ctx, id);
         // Force the supervisor to reconnect, because its open connections still report the previous
         // certificate.
         await call(id, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");

@@ -17,7 +17,7 @@ import { waitFor } from "../../support/wait-timeout.ts";
 let hosts: LoopbackHosts;
 
 beforeAll(async () => {
-  hosts = await LoopbackHosts.create("sentinel: { downAfter: 2m, failoverTimeout: 2m }\n");
+  hosts = await LoopbackHosts.create("sentinel: { downAfter: 2m, failoverTimeout: 2m }\ndurability: async\n");
   await runOn("a", "up");
 });
 beforeEach(() => waitForConvergence());

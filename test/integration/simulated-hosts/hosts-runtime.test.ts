@@ -223,7 +223,7 @@ it("accepts writes and restores the settings if a host is lost during a switchov
     const getSetting = async (name: string) =>
       ((await queryNode(ctx, node, "CONFIG", "GET", name)) as string[])[1];
     expect([await getSetting("min-replicas-to-write"), await getSetting("replica-priority")]).toEqual([
-      "0",
+      "1",
       "100",
     ]);
   }

@@ -50,7 +50,9 @@ describe("on a cluster with ACL users", () => {
 
   beforeAll(async () => {
     const redis = `redis: { port: BASE, replicas: 1, config: { user: "${SHOP_USER_RULES.join(" ")}" } }\n`;
-    cluster = await LiveCluster.createAndStart(`${redis}${ONE_SENTINEL_YAML}security: { auth: acl }\n`);
+    cluster = await LiveCluster.createAndStart(
+      `${redis}${ONE_SENTINEL_YAML}security: { auth: acl }\nprofile: cache\n`,
+    );
     await cluster.waitForConvergence();
   }, 60_000);
 

@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import {
+  chmodSync,
   appendFileSync,
   cpSync,
   existsSync,
@@ -155,8 +156,14 @@ it("rolls back and upgrades to binaries in another directory, and updates vedett
  * Installs a `redis-server` wrapper that fails to load the data of one node. It works for all other nodes and
  * passes the config dry run.
  */
-function installFailingServer(dir: string, server: string, { topology }: LiveCluster, node: string): void {
-  const failForNode = `case $1 in ${topology.stateDir}/*/${node}/*) echo "1:M 01 Jan 2030 00:00:00.000 # Fatal error loading the DB: Invalid argument. Exiting."; exit 1; esac`;
+function installFailingServer(
+  dir: string,
+  server: string,
+  { dir: clusterDir }: LiveCluster,
+  node: string,
+): void {
+  chmodSync(clusterDir, 0o755); // root's servers have another user, and another path to their configuration
+  const failForNode = `case "$1 $(pwd -P)" in */redis/${node}/*) echo "1:M 01 Jan 2030 00:00:00.000 # Fatal error loading the DB: Invalid argument. Exiting."; exit 1; esac`;
   writeFileSync(join(dir, "redis-server"), `#!/bin/sh\n${failForNode}\nexec ${server} "$@"\n`, {
     mode: 0o755,
   });

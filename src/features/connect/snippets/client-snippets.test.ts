@@ -30,9 +30,14 @@ describe.each(Object.entries(CLUSTERS))("client snippets for a %s cluster", (var
 
 describe("client connection settings", () => {
   it("omits authentication, TLS and NAT mapping when none is configured", () => {
-    expect(createClientConfig("")).toMatchObject({ name: "mymaster", auth: null, tls: null, nat: [] });
+    expect(createClientConfig("security: off")).toMatchObject({
+      name: "mymaster",
+      auth: null,
+      tls: null,
+      nat: [],
+    });
     for (const { render } of CLIENT_SNIPPETS)
-      expect(render(createClientConfig(""))).not.toMatch(/password|tls|ssl|nat\b/i);
+      expect(render(createClientConfig("security: off"))).not.toMatch(/password|tls|ssl|nat\b/i);
   });
 
   it("shows how to fetch the CA certificate from Kubernetes", () => {
@@ -80,7 +85,11 @@ describe("client connection settings", () => {
   });
 
   it("derives the reply and failover timeouts from the Sentinels' down-after", () => {
-    expect(createClientConfig("").timeouts).toEqual({ connectMs: 3_000, replyMs: 4_000, failoverMs: 15_000 });
+    expect(createClientConfig("security: off").timeouts).toEqual({
+      connectMs: 3_000,
+      replyMs: 4_000,
+      failoverMs: 15_000,
+    });
     expect(createClientConfig("failover: { detection: fast }").timeouts).toEqual({
       connectMs: 3_000,
       replyMs: 3_000,
@@ -90,11 +99,13 @@ describe("client connection settings", () => {
 
   it("warns in every example that a retried command may run twice", () => {
     for (const { name, render } of CLIENT_SNIPPETS.filter(({ name }) => name !== "url"))
-      expect(render(createClientConfig("")), name).toMatch(/(command|job) may run twice|receive it twice/);
+      expect(render(createClientConfig("security: off")), name).toMatch(
+        /(command|job) may run twice|receive it twice/,
+      );
   });
 
   it("puts an IPv6 address in brackets in a URL", () => {
-    const cluster = { ...createClientConfig(""), master: { host: "fd00::1", port: 6379 } };
+    const cluster = { ...createClientConfig("security: off"), master: { host: "fd00::1", port: 6379 } };
     expect(CLIENT_SNIPPETS.find(({ name }) => name === "url")?.render(cluster)).toContain(
       "redis://[fd00::1]:6379/0",
     );

@@ -6,7 +6,7 @@ import { parseTopology } from "../../../config/load-topology.ts";
 import { listAllNodes } from "../../../config/topology.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { AccessDiagnostics, InspectedHost, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
-import { areServersRunAsRoot } from "../../../config/server-user.ts";
+import { areNodesRunAsRoot } from "../../../config/server-user.ts";
 import { evaluateProductionChecklist } from "./production-checklist.ts";
 
 function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) => Partial<Snapshot>) {
@@ -35,7 +35,7 @@ it.each([
     const diagnostics = createClusterDiagnostics(
       builder,
       {},
-      { areServersRunAsRoot: areServersRunAsRoot({ runtime }, uid) },
+      { areNodesRunAsRoot: areNodesRunAsRoot({ runtime }, uid) },
     );
     const lastTests = { failover: null, restore: null };
     expect(evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests })).toContainEqual(

@@ -199,12 +199,15 @@ function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
 }
 
 function checkServerUser({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
-  if (!diagnostics.areServersRunAsRoot) return pass("Redis and Sentinel do not run as root");
+  if (!diagnostics.areNodesRunAsRoot) return pass("Redis and Sentinel do not run as root");
+  if (RUNTIME_TRAITS[topology.runtime].usesImages)
+    return fail(
+      "Redis and Sentinel run as root",
+      "set the Helm value podSecurityContext.runAsUser to an unprivileged user",
+    );
   return fail(
-    "Redis and Sentinel run as root",
-    RUNTIME_TRAITS[topology.runtime].usesImages
-      ? "set the Helm value podSecurityContext.runAsUser to an unprivileged user"
-      : advise`run ${vedette`down`}, give the cluster's directories to an unprivileged user with chown -R, and run ${vedette`up`}`,
+    "the supervisor and the nodes' scripts run as root, and handle files that the servers can change",
+    advise`run ${vedette`down`}, give the cluster's directories to an unprivileged user with chown -R, and run ${vedette`up`}`,
   );
 }
 

@@ -35,7 +35,7 @@ monitoring:
 });
 
 it("preserves the parsed values and the line count of a file without secrets", () => {
-  const text = renderConfigTemplate({ schemaPath: null, naming: "numbered", isSecured: true });
+  const text = renderConfigTemplate({ schemaPath: null, naming: "numbered", security: "on" });
   const redacted = redactTopologyText(text);
   expect(redacted).not.toMatch(/#[^\n]/);
   const parseValues = (yaml: string) => parseYamlDocument(yaml, "vedette.yaml").value;

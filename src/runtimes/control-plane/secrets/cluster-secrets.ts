@@ -22,6 +22,8 @@ import { readAdditionalPasswords } from "./additional-passwords.ts";
 import { ensureCertificates } from "./certificate-files.ts";
 import { createServerIdentityCheck } from "./server-identity.ts";
 import { findServerUserId } from "../processes/server-uid.ts";
+import { dropsRootForServers, LOCAL_SERVER_UID } from "../../../config/server-user.ts";
+import { createStateDir } from "../../../state/state-marker.ts";
 
 /**
  * Reads the cluster's existing passwords and TLS files without generating missing ones.
@@ -248,6 +250,7 @@ export function getTrustedServerUids(topology: Topology): number[] {
       process.getuid?.() ?? 0,
       stateOwner ?? 0,
       findServerUserId(topology) ?? 0,
+      dropsRootForServers(topology, process.geteuid?.()) ? LOCAL_SERVER_UID : 0,
       ...containerUids,
     ]),
   ];
@@ -264,6 +267,8 @@ export async function ensureSecrets(
   now: number,
   onWarning: (line: string) => void = () => {},
 ): Promise<void> {
+  const { auth, tls } = topology.security;
+  if (auth !== "off" || tls !== null) createStateDir(topology.stateDir);
   ensurePasswords(topology);
   await ensureCertificates(topology, now, { onWarning });
 }

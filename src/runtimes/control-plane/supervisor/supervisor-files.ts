@@ -13,7 +13,7 @@ import {
   type MetricsListenError,
 } from "./supervisor-records.ts";
 import type { SupervisableRuntime } from "../../runtime.ts";
-import { runsAsServerUser } from "../../../config/server-user.ts";
+import { dropsRootForServers, runsAsServerUser } from "../../../config/server-user.ts";
 
 /**
  * Returns the supervisor's accessors for the files that later commands and supervisors read. State is written
@@ -58,7 +58,9 @@ export function createSupervisorFileAccessors(
     rotateLogs: () => {
       if (holdsLock()) ensureLogDir(paths.logs);
       const { maxBytes, keep } = topology.logs;
-      for (const name of [...listAllNodes(topology).map(({ id }) => id), "supervisor", "agent"]) {
+      // Servers without root's privileges keep their logs open; see createAuxServiceLogTask.
+      const nodes = dropsRootForServers(topology, process.geteuid?.()) ? [] : listAllNodes(topology);
+      for (const name of [...nodes.map(({ id }) => id), "supervisor", "agent"]) {
         if (runsAsServerUser(topology, name)) continue; // the server agent rotates its log
         const log = paths.log(name);
         // Also share an existing log, because its writer recreates it if a user deletes it.

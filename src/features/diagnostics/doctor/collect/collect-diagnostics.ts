@@ -40,7 +40,7 @@ import { NO_CREDENTIALS } from "../../../../redis/access.ts";
 import { withConnection } from "../../../../redis/connection.ts";
 import { RedisError } from "../../../../redis/redis-error.ts";
 import { parseSentinelMaster } from "../../../../redis/sentinel-replies.ts";
-import { areServersRunAsRoot } from "../../../../config/server-user.ts";
+import { areNodesRunAsRoot } from "../../../../config/server-user.ts";
 import { collectHostDiagnostics } from "../../../../runtimes/shared/os/kernel-settings.ts";
 import { collectBackupDiagnostics } from "../../../backup/backup-diagnostics.ts";
 import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/systemd-service.ts";
@@ -118,7 +118,7 @@ export async function collectDiagnostics(
       installed,
       service: hosts === null ? collectSystemdUnitDiagnostics(ctx.topology, snapshot, root) : null,
       serverPath: await findServerPath(ctx),
-      areServersRunAsRoot: areServersRunAsRoot(ctx.topology, process.geteuid?.()),
+      areNodesRunAsRoot: areNodesRunAsRoot(ctx.topology, process.geteuid?.()),
     };
     return { snapshot, diagnostics };
   } finally {

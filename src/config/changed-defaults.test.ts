@@ -1,0 +1,81 @@
+import { expect, it } from "vitest";
+import { parseTestTopology } from "../../test/support/topology-text.ts";
+import { getEffectiveDurability } from "../cluster/durability-change.ts";
+import {
+  assertChangedDefaultsChosen,
+  DEFAULTS_VERSION,
+  parseWithDeployedDefaults,
+} from "./changed-defaults.ts";
+import { getDirectiveValue } from "./topology.ts";
+
+const HOSTS = "hosts: [10.0.0.1, 10.0.0.2, 10.0.0.3]";
+const parse = (text: string) => parseTestTopology(text).topology;
+
+function listOfferedLines(text: string, version = 1): string[] {
+  try {
+    assertChangedDefaultsChosen(parse(text), version);
+    return [];
+  } catch (error) {
+    return [...String(error).matchAll(/(?:behavior|one): +(.*)/g)].map(([, line]) => line!);
+  }
+}
+
+it.each([
+  "",
+  HOSTS,
+  "runtime: docker",
+  "runtime: kubernetes",
+  "production: true",
+  "backup: { pointInTime: true }",
+])("evicts no key, fences the master and needs a password with %j", (text) => {
+  const topology = parse(text);
+  for (const node of topology.redis.nodes)
+    expect(getDirectiveValue(node, "maxmemory-policy")).toBe("noeviction");
+  expect(topology).toMatchObject({ durability: "fenced", security: { auth: "acl" } });
+});
+
+it.each([
+  [
+    "",
+    [
+      "security: off",
+      "security: { auth: acl }",
+      "profile: cache",
+      "profile: store",
+      "durability: async",
+      "durability: fenced",
+    ],
+  ],
+  [HOSTS, ["profile: cache", "profile: store", "durability: async", "durability: fenced"]],
+  ["profile: store\nsecurity: on", ["durability: async", "durability: fenced"]],
+  [
+    "runtime: kubernetes\nprofile: cache",
+    ["soft", "spread"].map((mode) => `podAntiAffinity: ${mode} (under kubernetes.values)`),
+  ],
+  [
+    "security: on\nredis: { replicas: 1 }",
+    ["profile: cache", "maxmemory-policy: noeviction (under redis.config)"],
+  ],
+  ["security: { tls: on }\nprofile: cache", ["auth: off (under security)", "auth: acl (under security)"]],
+  ["security: off\nprofile: cache", []],
+  ["security: { passwordFile: p }\nprofile: store\ndurability: fenced", []],
+])("asks a cluster of the previous defaults only about what %j leaves open", (text, lines) => {
+  expect(listOfferedLines(text)).toEqual(lines);
+  expect(listOfferedLines(text, DEFAULTS_VERSION)).toEqual([]);
+});
+
+it.each([
+  ["", 1, "allkeys-lru", "async"],
+  ["profile: store", 1, "noeviction", "fenced"],
+  [
+    "durability: confirmed\nredis: { config: { maxmemory-policy: volatile-ttl } }",
+    1,
+    "volatile-ttl",
+    "confirmed",
+  ],
+  ["", DEFAULTS_VERSION, "noeviction", "fenced"],
+])("reads the deployed file %j of defaults %d as %s and %s", (text, version, policy, durability) => {
+  const topology = parseWithDeployedDefaults(text, version, parse);
+  expect(getDirectiveValue(topology.redis.nodes[0], "maxmemory-policy")).toBe(policy);
+  expect(getEffectiveDurability(topology)).toBe(durability);
+});

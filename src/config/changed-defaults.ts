@@ -1,0 +1,97 @@
+import { tryOrNull, UsageError } from "../base/errors.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE } from "../base/remedy.ts";
+import type { Topology } from "./topology.ts";
+import type { SettingOrigin } from "./value-resolver.ts";
+import { addMissingConfigKeys } from "./edit-config.ts";
+import { RUNTIME_TRAITS } from "./runtime-traits.ts";
+
+/**
+ * The generation of the defaults, which each deployment records. A cluster without that record was deployed when a file
+ * without settings meant an open cache. chart/templates/configmap.yaml has the same number.
+ */
+export const DEFAULTS_VERSION = 2;
+
+/** A default that would change how an existing cluster behaves. */
+interface ChangedDefault {
+  effect: string;
+  /** The line that keeps the previous behavior. */
+  keep: string;
+  /** The line that states the new default. */
+  accept: string;
+}
+
+/**
+ * Refuses to apply a file that leaves a setting to a default which has changed since the cluster was deployed. Either
+ * value can interrupt an application, so the file must name one.
+ *
+ * @param deployedVersion the `DEFAULTS_VERSION` that the cluster has recorded, or 1 if it has none
+ * @throws {UsageError} with both lines for each setting
+ */
+export function assertChangedDefaultsChosen(topology: Topology, deployedVersion: number): void {
+  const changes = deployedVersion < DEFAULTS_VERSION ? listChangedDefaults(topology) : [];
+  if (changes.length === 0) return;
+  const lines = [
+    `applying vedette.yaml to ${topology.name}: the defaults have changed since this cluster was started`,
+    ...changes.flatMap(({ effect, keep, accept }) => [
+      effect,
+      `  to keep the previous behavior: ${keep}`,
+      `  to accept the new one:         ${accept}`,
+    ]),
+    "nothing was changed",
+  ];
+  throw new UsageError(lines.join("\n  "), {
+    next: advise`add one line of each pair to ${CONFIG_FILE}${topology.file === null ? ", which you must create" : ""}, then run ${APPLY_CONFIG}`,
+  });
+}
+
+/**
+ * Resolves a deployed file to the settings that its cluster runs with, so that a line which keeps them is no change.
+ * @param parse resolves a text with the present defaults
+ */
+export function parseWithDeployedDefaults(
+  text: string,
+  deployedVersion: number,
+  parse: (text: string) => Topology,
+): Topology {
+  const topology = parse(text);
+  if (deployedVersion >= DEFAULTS_VERSION) return topology;
+  const policy = hasDirective(topology, "maxmemory-policy", "default") ? "allkeys-lru" : undefined;
+  const values = { durability: "async", "redis.config.maxmemory-policy": policy };
+  return tryOrNull(() => parse(addMissingConfigKeys(text, values))) ?? topology;
+}
+
+function hasDirective({ redis }: Topology, prefix: string, from: SettingOrigin["from"]): boolean {
+  return redis.nodes.some(({ directives }) =>
+    directives.some(({ name, origin }) => name.startsWith(prefix) && origin.from === from),
+  );
+}
+
+function listChangedDefaults(topology: Topology): ChangedDefault[] {
+  const { redis, security, usesDefault } = topology;
+  const changes: (ChangedDefault | false)[] = [
+    usesDefault.auth && {
+      effect: "clients would need a password, after a restart of all nodes",
+      keep: security.tls === null ? "security: off" : "auth: off (under security)",
+      accept: security.tls === null ? "security: { auth: acl }" : "auth: acl (under security)",
+    },
+    hasDirective(topology, "maxmemory-policy", "default") && {
+      effect: "a full cluster would reject writes instead of evicting keys",
+      keep: "profile: cache",
+      // With fewer replicas, that profile would also reject writes while a node is down.
+      accept: redis.nodes.length > 2 ? "profile: store" : "maxmemory-policy: noeviction (under redis.config)",
+    },
+    usesDefault.durability &&
+      hasDirective(topology, "min-replicas-", "durability") && {
+        effect: "a master would reject writes within 4 s of losing its last replica",
+        keep: "durability: async",
+        accept: "durability: fenced",
+      },
+    RUNTIME_TRAITS[topology.runtime].hasAddressPerNode &&
+      topology.kubernetes.values["podAntiAffinity"] === undefined && {
+        effect: "pods that share a Kubernetes node would move apart, or stay pending if their volumes cannot",
+        keep: "podAntiAffinity: soft (under kubernetes.values)",
+        accept: "podAntiAffinity: spread (under kubernetes.values)",
+      },
+  ];
+  return changes.filter((change) => change !== false);
+}
