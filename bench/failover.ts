@@ -9,7 +9,7 @@ import type { RedisNode } from "../src/config/topology.ts";
 import { createMeasurement, type Measurement, type MeasurementTarget } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
-import { PRODUCTION_YAML } from "./production-settings.ts";
+import { DEFAULTS_YAML, PRODUCTION_YAML } from "./production-settings.ts";
 import { ConnectionPool } from "../src/redis/connection-pool.ts";
 
 /**
@@ -34,7 +34,7 @@ const TARGETS: Record<Milestone, MeasurementTarget[]> = {
 
 /**
  * Measures failover after `kill -9` of the master while a Sentinel-aware client writes, with production settings. The
- * baselines are the default settings, and a cluster without the supervisor. Only one cluster runs at a time.
+ * baselines are the default settings, which are compared with an open cache, and a cluster without the supervisor. Only one cluster runs at a time.
  */
 export async function benchFailover(bench: BenchContext): Promise<Measurement[]> {
   const runCount = bench.quick ? bench.runs : Math.max(MIN_RUNS, bench.runs);
@@ -50,7 +50,8 @@ export async function benchFailover(bench: BenchContext): Promise<Measurement[]>
     return runs;
   };
   const supervisedRuns = await measureRuns("production settings", runCount, PRODUCTION_YAML);
-  const defaultRuns = await measureRuns("defaults", runCount, "");
+  const defaultRuns = await measureRuns("defaults", runCount, DEFAULTS_YAML);
+  const cacheRuns = await measureRuns("open cache", runCount, "");
   const unsupervisedRuns = await measureRuns(
     "supervisor off",
     Math.ceil(runCount / 5),
@@ -62,6 +63,10 @@ export async function benchFailover(bench: BenchContext): Promise<Measurement[]>
   return [
     createMeasurement("failover", `kill -9: ${firstWrite}`, "ms", getGaps(supervisedRuns), {
       baseline: { label: "default settings", samples: getGaps(defaultRuns) },
+      targets: [{ field: "ratio", bound: "most", value: 1.3 }],
+    }),
+    createMeasurement("failover", `kill -9, default settings: ${firstWrite}`, "ms", getGaps(defaultRuns), {
+      baseline: { label: "a cache without a password", samples: getGaps(cacheRuns) },
       targets: [{ field: "ratio", bound: "most", value: 1.3 }],
     }),
     ...MILESTONES.map((milestone) => compareMilestone(milestone, supervisedRuns, unsupervisedRuns)),

@@ -52,8 +52,11 @@ export class ManagedCluster {
     const ports = await reservePorts(PORTS_PER_CLUSTER, Date.now());
     const dir = scratch.createTempDir();
     const config = JSON.stringify(redisConfig);
-    const disabledKeys = ["monitoring", "console"].filter((key) => !extraConfig.includes(`${key}:`));
-    const extraYaml = `${disabledKeys.map((key) => `${key}: off\n`).join("")}${extraConfig}`;
+    // Unless a benchmark chooses, its cluster is an open cache, like the stock servers that it is compared with.
+    const extraYaml = ["monitoring: off", "console: off", "security: off", "profile: cache"]
+      .filter((line) => !extraConfig.includes(line.replace(/ .*/, "")))
+      .concat(extraConfig)
+      .join("\n");
     const sentinel = JSON.stringify({ port: ports.first + REDIS_NODE_COUNT, downAfter });
     writeFileSync(
       join(dir, "vedette.yaml"),

@@ -6,3 +6,6 @@ export const PRODUCTION_VALUES = {
   tls: { existingSecret: "cache-tls" },
   config: { profile: "store", durability: "fenced" },
 };
+
+/** Equal to the default settings with three replicas. `ManagedCluster.create` would otherwise choose an open cache. */
+export const DEFAULTS_YAML = "security: { auth: acl }\nprofile: store\n";

@@ -11,7 +11,7 @@ import { THROUGHPUT_CASES, sampleThroughput, type BenchServer } from "./throughp
  */
 export async function benchTls(bench: BenchContext): Promise<Measurement[]> {
   const [secured, plain] = [
-    await startBenchServer(bench, "security: { tls: on }"),
+    await startBenchServer(bench, "security: { auth: off, tls: on }"),
     await startBenchServer(bench, ""),
   ];
   const measurements: Measurement[] = [];

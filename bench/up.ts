@@ -6,13 +6,14 @@ import { UnmanagedCluster, buildStockServers, measureTimeUntil } from "./unmanag
 import { createMeasurement, type Measurement, type MeasurementTarget } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
+import { DEFAULTS_YAML } from "./production-settings.ts";
 
 /**
  * The longest time recorded for a startup, in ms; slower runs count as this value. The unmanaged cluster may
  * wait for several Sentinel INFO periods.
  */
 const STARTUP_TIMEOUT_MS = 60_000;
-const KEY_COUNT = 10_000;
+const WRITE_KEYS_COMMAND = ["EVAL", "for i = 1, 10000 do redis.call('SET', i, string.rep('x', 64)) end", "0"];
 
 const PHASES = ["up, new cluster", "down", "up, with data"] as const;
 type PhaseDurations = Record<(typeof PHASES)[number], number>;
@@ -23,35 +24,42 @@ type PhaseDurations = Record<(typeof PHASES)[number], number>;
  */
 export async function benchUpAndDown(bench: BenchContext): Promise<Measurement[]> {
   const managedRuns: PhaseDurations[] = [];
+  const cacheRuns: PhaseDurations[] = [];
   const unmanagedRuns: PhaseDurations[] = [];
   for (let run = 0; run < bench.runs; run++) {
-    managedRuns.push(await measureManagedRun(bench));
+    managedRuns.push(await measureManagedRun(bench, DEFAULTS_YAML));
+    cacheRuns.push(await measureManagedRun(bench, ""));
     unmanagedRuns.push(await measureUnmanagedRun(bench));
     bench.log(
       `run ${run + 1}: ${formatDurations(managedRuns.at(-1))} | manual setup: ${formatDurations(unmanagedRuns.at(-1))}`,
     );
   }
-  return PHASES.map((phase) => {
-    const targets: MeasurementTarget[] =
-      phase === "down" ? [] : [{ field: "value", bound: "most", value: 5_000 }];
-    const baseline = {
-      label: "manual setup, default settings",
-      samples: unmanagedRuns.map((times) => times[phase]),
-    };
-    return createMeasurement(
-      "up",
-      phase,
-      "ms",
-      managedRuns.map((times) => times[phase]),
-      { baseline, targets },
-    );
+  return PHASES.flatMap((phase) => {
+    const getSamples = (runs: PhaseDurations[]) => runs.map((times) => times[phase]);
+    const compare = (name: string, label: string, runs: PhaseDurations[], target: MeasurementTarget) =>
+      createMeasurement("up", name, "ms", getSamples(managedRuns), {
+        baseline: { label, samples: getSamples(runs) },
+        targets: phase === "down" ? [] : [target],
+      });
+    return [
+      compare(phase, "manual setup, default settings", unmanagedRuns, {
+        field: "value",
+        bound: "most",
+        value: 5_000,
+      }),
+      compare(`${phase}, default settings`, "a cache without a password", cacheRuns, {
+        field: "ratio",
+        bound: "most",
+        value: 1.2,
+      }),
+    ];
   });
 }
 
-async function measureManagedRun(bench: BenchContext): Promise<PhaseDurations> {
-  const cluster = await ManagedCluster.create(bench.cleanup);
+async function measureManagedRun(bench: BenchContext, yaml: string): Promise<PhaseDurations> {
+  const cluster = await ManagedCluster.create(bench.cleanup, {}, yaml);
   const firstStartMs = await cluster.timeCommand("up");
-  await writeTestKeys(cluster.masterPort);
+  await cluster.timeCommand("connect-master", "--", ...WRITE_KEYS_COMMAND);
   const stopMs = await cluster.timeCommand("down");
   const secondStartMs = await cluster.timeCommand("up");
   await cluster.destroy();
@@ -68,32 +76,13 @@ async function measureUnmanagedRun(bench: BenchContext): Promise<PhaseDurations>
     return (await measureTimeUntil(STARTUP_TIMEOUT_MS, isHealthy)) ?? STARTUP_TIMEOUT_MS;
   };
   const firstStartMs = await start();
-  await writeTestKeys(topology.redis.nodes[0].port);
+  await promisify(execFile)("redis-cli", ["-p", String(topology.redis.nodes[0].port), ...WRITE_KEYS_COMMAND]);
   const startedAt = performance.now();
   await cluster.stop();
   const stopMs = performance.now() - startedAt;
   const secondStartMs = await start();
   await cluster.stop("SIGKILL");
   return { "up, new cluster": firstStartMs, down: stopMs, "up, with data": secondStartMs };
-}
-
-async function writeTestKeys(port: number): Promise<void> {
-  const args = [
-    "-h",
-    "127.0.0.1",
-    "-p",
-    String(port),
-    "-n",
-    String(KEY_COUNT),
-    "-r",
-    String(KEY_COUNT),
-    "-d",
-    "64",
-    "-t",
-    "set",
-    "-q",
-  ];
-  await promisify(execFile)("redis-benchmark", args);
 }
 
 function formatDurations(times: PhaseDurations | undefined): string {
