@@ -4,7 +4,7 @@
 //   --types  also write dist/types/*.d.ts, which `npm pack` includes
 //   --dev    do not minify the programs, and write source maps for the library
 import { createHash } from "node:crypto";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { chmod, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -64,6 +64,13 @@ async function hashInputs() {
   return hash.digest("hex");
 }
 
+/** Lists the time of the checked-out commit as YYYYMMDDhhmmss in UTC. A source archive has none. */
+function listCommitTime() {
+  const args = ["--git-dir=.git", "log", "-1", "--format=%cd", "--date=format-local:%Y%m%d%H%M%S"];
+  const { stdout } = spawnSync("git", args, { cwd: root, env: { ...process.env, TZ: "UTC" } });
+  return /^\d{14}$/m.exec(String(stdout)) ?? [];
+}
+
 async function readStamp() {
   try {
     return JSON.parse(await readFile(stampFile, "utf8"));
@@ -119,7 +126,7 @@ function escapeNonAscii(source) {
 }
 
 /** Runs esbuild with the shared options. Returns the output files, without writing them, and the paths of their sources. */
-async function bundle(options, { dev, version }) {
+async function bundle(options, { dev, version, buildId }) {
   const { build } = await import("esbuild");
   const result = await build({
     absWorkingDir: root,
@@ -137,7 +144,11 @@ async function bundle(options, { dev, version }) {
     write: false,
     logLevel: "warning",
     ...options,
-    define: { __VEDETTE_VERSION__: JSON.stringify(version), ...options.define },
+    define: {
+      __VEDETTE_VERSION__: JSON.stringify(version),
+      __VEDETTE_BUILD__: JSON.stringify(buildId),
+      ...options.define,
+    },
   });
   const files = result.outputFiles.map(({ path, text }) => ({
     path,
@@ -267,11 +278,12 @@ async function main() {
   );
   const manifest = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
   const { version } = manifest;
+  const buildId = `${version}+${[...listCommitTime(), hash.slice(0, 8)].join(".")}`;
   await mkdir(dist, { recursive: true });
   await rm(stampFile, { force: true });
   const bundles = await Promise.all(
     [bundleLibrary, bundleCommonJsLibrary, bundlePrograms, bundleBrowserAssets].map((createBundle) =>
-      createBundle({ dev, version }),
+      createBundle({ dev, version, buildId }),
     ),
   );
   const packages = await readBundledPackages(

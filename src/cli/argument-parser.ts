@@ -5,7 +5,7 @@ import { runRoutedCommand } from "./route-command.ts";
 import type { CliCommandSpec, Invocation } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
-import { VERSION } from "../base/version.ts";
+import { BUILD } from "../base/version.ts";
 
 /**
  * Matches aliases such as `connect-slave-2` (short for `connect redis-slave-2`) and `connect-sentinel-1`,
@@ -39,7 +39,7 @@ export function buildArgumentParser(
 ): Command {
   const program = new Command("vedette")
     .description("Deploy, operate and test highly available Redis with Sentinel.")
-    .version(VERSION, "-V, --version", "print the version")
+    .version(BUILD, "-V, --version", "print the version")
     .option("-f, --file <file>", "configuration file (default: ./vedette.yaml, or the built-in defaults)")
     .option("--runtime <name>", "runtime for the nodes: local (processes), docker, kubernetes or hosts")
     .option(

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { Invocation } from "../terminal/command.ts";
 import { printJson } from "../terminal/io.ts";
-import { VERSION } from "../base/version.ts";
+import { BUILD, VERSION } from "../base/version.ts";
 import { VedetteError } from "../base/errors.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
@@ -34,11 +34,19 @@ export async function runVersionCommand(invocation: Invocation): Promise<number>
         ])
       : [null, null];
   if (options.json) {
-    printJson(io, { schema: 1, vedette: VERSION, node: process.versions.node, image, redisServer, redisCli });
+    printJson(io, {
+      schema: 1,
+      vedette: VERSION,
+      build: BUILD,
+      node: process.versions.node,
+      image,
+      redisServer,
+      redisCli,
+    });
     return 0;
   }
   const lines = {
-    vedette: VERSION,
+    vedette: BUILD,
     node: process.versions.node,
     "redis image": image,
     [`${engine}-server`]: redisServer && formatBinaryVersion(redisServer),

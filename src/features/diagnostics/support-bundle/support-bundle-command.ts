@@ -3,7 +3,7 @@ import { dirname, resolve } from "node:path";
 import prettyBytes from "pretty-bytes";
 import { UsageError } from "../../../base/errors.ts";
 import { shellQuote } from "../../../base/shell-quote.ts";
-import { VERSION } from "../../../base/version.ts";
+import { BUILD } from "../../../base/version.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../../terminal/io.ts";
@@ -28,7 +28,7 @@ export async function runSupportBundleCommand({ io, options }: Invocation): Prom
     resolved: loadTopologyWithRuntime(options.file ?? null, options.runtime, () => {}),
     ...resolveOutputPath(options.out),
     since,
-    version: VERSION,
+    version: BUILD,
     secretsError: secretsWarning,
     env: process.env,
   };
