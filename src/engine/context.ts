@@ -14,7 +14,7 @@ import {
 } from "../redis/connection.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import type { Lease, ExclusiveTask } from "../state/cluster-store.ts";
-import { EXTERNAL_MASTER_RECORD } from "../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../state/adoption-records.ts";
 import type { ObservingRuntime, Runtime } from "../runtimes/runtime.ts";
 import { getUserConnectionCredentials, type Secrets } from "../runtimes/interface/credentials.ts";
 import { listAuxServices } from "../config/aux-services.ts";

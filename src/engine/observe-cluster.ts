@@ -28,7 +28,6 @@ import {
   CHANGED_SERVICES_RECORD,
   CHANGED_USER_SECRETS_RECORD,
   DISMISSED_FINDINGS_RECORD,
-  EXTERNAL_MASTER_RECORD,
   KEY_COUNT_BASELINE_RECORD,
   MASTER_ACTIVITY_RECORD,
   SAFETY_COPIES_RECORD,
@@ -39,6 +38,7 @@ import {
   FAILED_ALERT_DELIVERIES_RECORD,
   SWITCHOVER_SCHEDULE_RECORD,
 } from "../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../state/adoption-records.ts";
 import { KEY_CENSUS_RECORD, MEMORY_GROWTH_RECORD } from "../state/memory-records.ts";
 import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";

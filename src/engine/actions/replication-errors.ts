@@ -1,6 +1,6 @@
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseInfo, getServerInfo, getStatsInfo, type ParsedInfo } from "../../redis/info.ts";
-import { EXTERNAL_MASTER_RECORD, type ReplicationErrorCounters } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD, type ReplicationErrorCounters } from "../../state/adoption-records.ts";
 import type { Context } from "../context.ts";
 
 /**

@@ -2,7 +2,7 @@ import { VedetteError } from "../../base/errors.ts";
 import { advise, setting } from "../../base/remedy.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { renderAuthLines } from "../../runtimes/shared/node-config/auth-config.ts";
-import type { AccessGrantedOnExternalServer } from "../../state/state-records.ts";
+import type { AccessGrantedOnExternalServer } from "../../state/adoption-records.ts";
 import type { ConfLine } from "../../config/conf-parser.ts";
 import { ACL_USERS, type AclUser } from "../../config/acl-users.ts";
 import type { Context } from "../../engine/context.ts";

@@ -5,7 +5,7 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { recordCleanStop } from "../../state/failover-log.ts";
-import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../state/adoption-records.ts";
 import { applyProxyOverrides } from "../../engine/actions/aux-service-steps.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";

@@ -18,7 +18,7 @@ import type { Step } from "../../engine/steps.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../state/cluster-store.ts";
-import type { ExternalMaster } from "../../state/state-records.ts";
+import type { ExternalMaster } from "../../state/adoption-records.ts";
 import { computeRestoreEpoch } from "../backup/restore/plan-restore.ts";
 import { resetSentinels } from "../failover/reset-sentinels.ts";
 import { formatHostPort, formatKeyCount } from "./adoption-preconditions.ts";

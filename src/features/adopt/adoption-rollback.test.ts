@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { parseReplicationErrorCounters } from "../../engine/actions/replication-errors.ts";
 import { parseInfo } from "../../redis/info.ts";
-import type { ReplicationErrorCounters } from "../../state/state-records.ts";
+import type { ReplicationErrorCounters } from "../../state/adoption-records.ts";
 import { findKeyCountMismatch, findRejectedReplicatedWrites, hasCaughtUp } from "./adoption-rollback.ts";
 
 it("does not accept the offset of a server that replicates from another master", () => {

@@ -37,7 +37,7 @@ import {
   EXTERNAL_MASTER_RECORD,
   type ExternalMaster,
   type ReplicationErrorCounters,
-} from "../../state/state-records.ts";
+} from "../../state/adoption-records.ts";
 import { computeRestoreEpoch } from "../backup/restore/plan-restore.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";

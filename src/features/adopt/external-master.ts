@@ -12,7 +12,7 @@ import {
   EXTERNAL_MASTER_RECORD,
   EXTERNAL_MASTER_LOGIN_RECORD,
   type ExternalMaster,
-} from "../../state/state-records.ts";
+} from "../../state/adoption-records.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
 import { readReplicationErrorBaseline } from "../../engine/actions/replication-errors.ts";
 import { QUERY_TIMEOUT_MS, trustExternalMasterOsUser, type Context } from "../../engine/context.ts";

@@ -3,7 +3,7 @@ import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getReplicationInfo, getStatsInfo } from "../../redis/info.ts";
-import type { ExternalMaster } from "../../state/state-records.ts";
+import type { ExternalMaster } from "../../state/adoption-records.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { queryNode, type Context } from "../../engine/context.ts";
 import { setNodeConfig } from "../../engine/actions/node-settings.ts";

@@ -3,7 +3,7 @@ import { describeError } from "../../base/errors.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { findServerUid } from "../../redis/socket-owner.ts";
-import type { ExternalMaster } from "../../state/state-records.ts";
+import type { ExternalMaster } from "../../state/adoption-records.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
 import { connectToExternalServer, isAddressOf, type ExternalMasterCredentials } from "./external-master.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";

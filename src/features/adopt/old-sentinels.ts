@@ -5,7 +5,7 @@ import type { RedisConnection } from "../../redis/connection.ts";
 import { findServerUid } from "../../redis/socket-owner.ts";
 import { RedisError, type RedisErrorKind } from "../../redis/redis-error.ts";
 import { parseMasterAddress, parseSentinelReplicas } from "../../redis/sentinel-replies.ts";
-import { EXTERNAL_MASTER_LOGIN_RECORD, type ExternalMaster } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_LOGIN_RECORD, type ExternalMaster } from "../../state/adoption-records.ts";
 import type { Context } from "../../engine/context.ts";
 import { parseSentinelHello, type SentinelHello } from "./adoption-peers.ts";
 import { connectToExternalServer, isAddressOf, type ExternalMasterCredentials } from "./external-master.ts";

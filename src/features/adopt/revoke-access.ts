@@ -1,4 +1,3 @@
-import * as z from "zod";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, CONFIG_FILE, START_PROCESSES, vedette } from "../../base/remedy.ts";
@@ -13,9 +12,9 @@ import {
   listTopologyAclUsers,
   formatPasswordHashRule,
 } from "../../runtimes/shared/node-config/auth-config.ts";
-import type { Lease, StateRecord } from "../../state/cluster-store.ts";
+import type { Lease } from "../../state/cluster-store.ts";
 import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../state/rotation-record.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD, SAVED_USERS_RECORD } from "../../state/adoption-records.ts";
 import {
   beginInternalPasswordRotation,
   completeInternalPasswordRotation,
@@ -28,16 +27,6 @@ import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
 
 // A replica runs every command in its master's stream without an ACL check, and the external master receives
 // the cluster's internal passwords. This module revokes that access when the adoption ends.
-
-/**
- * The ACL users of each node that existed before the adoption and are not defined in the topology. Stored as
- * a secret because it contains password hashes.
- */
-const SAVED_USERS_RECORD: StateRecord<Record<string, string[][]>> = {
-  name: "secrets/users-before-adoption",
-  scope: "cluster",
-  schema: z.record(z.string(), z.array(z.array(z.string()))),
-};
 
 /** Throws if a password rotation is in progress, because ending an adoption starts another rotation. */
 export async function assertNoPasswordRotation({ runtime }: Context, action: string): Promise<void> {

@@ -6,7 +6,7 @@ import {
   SWITCHOVER_RECORD,
   type MasterMoveMeasurements,
   type SwitchoverRecord,
-} from "./switchover/switchover-record.ts";
+} from "../../state/switchover-record.ts";
 import { getRequestedFailoverFlag, MasterChangeDetector } from "./master-change-detector.ts";
 
 const [A, B] = ["redis-master", "redis-slave-1"];

@@ -1,6 +1,6 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { getDesiredRunStates } from "../../cluster/cluster-view.ts";
-import { SWITCHOVER_RECORD } from "./switchover/switchover-record.ts";
+import { SWITCHOVER_RECORD } from "../../state/switchover-record.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { NodeId } from "../../config/topology.ts";

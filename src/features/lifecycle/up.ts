@@ -12,7 +12,8 @@ import {
   assertForceMasterAllowed,
   assertHostsAvailable,
 } from "../../engine/preconditions.ts";
-import { EXTERNAL_MASTER_RECORD, FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../state/adoption-records.ts";
 import { concludeSwitchover } from "../failover/switchover/conclude-switchover.ts";
 import { restoreLeftoverSettings } from "../failover/switchover/restore-settings.ts";
 import { withLease, type Context } from "../../engine/context.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { MasterMoveMeasurements, SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
+import type { MasterMoveMeasurements, SwitchoverRecord } from "../../state/switchover-record.ts";
 import { classifyMasterChangeWriteLoss } from "./lost-writes-recorder.ts";
 
 const MOVE = { from: "a", to: "b", epoch: 2, offset: 100 };

@@ -6,7 +6,7 @@ import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-
 import type { ReplicationPositions } from "../../runtimes/interface/node-records.ts";
 import { updateFailoverLog } from "../../state/failover-log.ts";
 import { getSentinelMajorityMaster, type SentinelMajorityMaster } from "../failover/stale-master-decision.ts";
-import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
+import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../../state/switchover-record.ts";
 import {
   addMasterChange,
   addResyncEvidence,

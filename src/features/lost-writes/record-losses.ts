@@ -15,7 +15,7 @@ import {
 import { INCIDENTS_RECORD, recordIncident, withdrawIncident } from "../../state/incident-record.ts";
 import { readLostWrites } from "../../state/lost-writes-store.ts";
 import { getSentinelMajorityMaster } from "../failover/stale-master-decision.ts";
-import { SWITCHOVER_RECORD } from "../failover/switchover/switchover-record.ts";
+import { SWITCHOVER_RECORD } from "../../state/switchover-record.ts";
 import { addResyncEvidence } from "./failover-evidence.ts";
 import { decideLosses } from "./loss-decision.ts";
 

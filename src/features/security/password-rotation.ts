@@ -22,7 +22,7 @@ import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../state/rotation-record.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../state/adoption-records.ts";
 import {
   findClientsWithAuthFailures,
   findPreRotationConnections,

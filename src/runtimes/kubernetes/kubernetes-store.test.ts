@@ -4,11 +4,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { Clock } from "../../base/clock.ts";
-import {
-  EXTERNAL_MASTER_LOGIN_RECORD,
-  PREVIOUS_BINARY_RECORD,
-  TEST_ALERT_RECORD,
-} from "../../state/state-records.ts";
+import { PREVIOUS_BINARY_RECORD, TEST_ALERT_RECORD } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_LOGIN_RECORD } from "../../state/adoption-records.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { KubernetesApiError, type KubernetesApi } from "./kubernetes-api.ts";

@@ -27,7 +27,7 @@ import {
   replaceWorldReadableFile,
 } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../state/adoption-records.ts";
 import type { Secrets } from "../interface/credentials.ts";
 import { requireRedisBinaries, type RedisBinaries } from "../control-plane/processes/binaries.ts";
 import { readStandaloneScript } from "../control-plane/package-files.ts";

@@ -11,10 +11,8 @@ import { withNodeConnection } from "../../../src/engine/context.ts";
 import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { RedisError } from "../../../src/redis/redis-error.ts";
 import { concludeSwitchover } from "../../../src/features/failover/switchover/conclude-switchover.ts";
-import {
-  SWITCHOVER_FENCE,
-  SWITCHOVER_RECORD,
-} from "../../../src/features/failover/switchover/switchover-record.ts";
+import { SWITCHOVER_FENCE } from "../../../src/features/failover/switchover/switchover-record.ts";
+import { SWITCHOVER_RECORD } from "../../../src/state/switchover-record.ts";
 import { switchover } from "../../../src/features/failover/switchover/switchover.ts";
 import { createClientOptions } from "../../../src/client/connector/sentinel-connector.ts";
 import type { NodeId } from "../../../src/config/topology.ts";

@@ -4,7 +4,7 @@ import { selectLeadHost } from "../../../src/cluster/lead-supervisor.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { queryNode, requireNode, withNodeConnection } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
-import { SWITCHOVER_RECORD } from "../../../src/features/failover/switchover/switchover-record.ts";
+import { SWITCHOVER_RECORD } from "../../../src/state/switchover-record.ts";
 import { parseSentinelMaster } from "../../../src/redis/sentinel-replies.ts";
 import { readRecordedPositions } from "../../../src/runtimes/control-plane/supervisor/supervisor-records.ts";
 import {

@@ -4,7 +4,7 @@ import { commitAdoption, proposeAdoptionCommit } from "../../../src/features/ado
 import { rollBackAdoption } from "../../../src/features/adopt/adoption-rollback.ts";
 import { withLease } from "../../../src/engine/context.ts";
 import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../../src/state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { CURRENT_SERVERS } from "../../support/current-servers.ts";
 import {

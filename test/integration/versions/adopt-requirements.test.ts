@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { connect } from "../../../src/redis/connection.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../../src/state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { CURRENT_SERVERS } from "../../support/current-servers.ts";
 import { ExternalServer, waitForText } from "../../support/external-deployment.ts";

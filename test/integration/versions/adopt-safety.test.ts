@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { adoptOperation, type AdoptRequest } from "../../../src/features/adopt/adopt.ts";
 import { connect } from "../../../src/redis/connection.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../../src/state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { getConnectTarget } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { CURRENT_SERVERS, REDIS_8 } from "../../support/current-servers.ts";

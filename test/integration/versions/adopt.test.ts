@@ -6,7 +6,7 @@ import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { connect } from "../../../src/redis/connection.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../../src/state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { adoptOperation } from "../../../src/features/adopt/adopt.ts";
 import { rollBackAdoption } from "../../../src/features/adopt/adoption-rollback.ts";
 import { withLease } from "../../../src/engine/context.ts";

@@ -7,7 +7,7 @@ import type { NodeId } from "../../../src/config/topology.ts";
 import { requireNode } from "../../../src/engine/context.ts";
 import { concludeAbandonedSwitchover } from "../../../src/features/failover/switchover/conclude-switchover.ts";
 import { prioritizeReplicaForPromotion } from "../../../src/features/failover/switchover/switchover-settings.ts";
-import { SWITCHOVER_RECORD } from "../../../src/features/failover/switchover/switchover-record.ts";
+import { SWITCHOVER_RECORD } from "../../../src/state/switchover-record.ts";
 import { switchover } from "../../../src/features/failover/switchover/switchover.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { VALKEY_9 } from "../../support/current-servers.ts";

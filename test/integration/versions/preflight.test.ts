@@ -6,7 +6,7 @@ import { pollUntil } from "../../../src/base/clock.ts";
 import { awaitAdoptionInitialSync } from "../../../src/features/adopt/initial-sync.ts";
 import { connect } from "../../../src/redis/connection.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../../src/state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { requireBinary } from "../../../src/runtimes/control-plane/processes/binaries.ts";
 import { readAllTypes, writeAllTypes } from "../../support/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { EXTERNAL_MASTER_RECORD } from "../../../src/state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { REDIS_8, VALKEY_9 } from "../../support/current-servers.ts";

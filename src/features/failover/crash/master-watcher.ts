@@ -6,7 +6,8 @@ import type { RecordedPromotionCandidate } from "../../../state/history-file.ts"
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
 import { createObserveOptions, type ObservingContext } from "../../../engine/context.ts";
 import { observeServers } from "../../../engine/observe-cluster.ts";
-import { requestFailover, type RequestedFailoverResult } from "../promotion/request-failover.ts";
+import { requestFailover } from "../promotion/request-failover.ts";
+import type { RequestedFailoverResult } from "../../../state/switchover-record.ts";
 import { forceSentinelToPollReplicas } from "../promotion/refresh-replica-info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import type { Lease } from "../../../state/cluster-store.ts";

@@ -15,15 +15,7 @@ import type { ClusterNode, NodeId, RedisNode } from "../../../config/topology.ts
 import { RolePoller, FAILOVER_COMMAND_TIMEOUT_MS, propagateFailover } from "./propagate-failover.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-
-/** The result of a requested failover. Durations are in ms since the request. */
-export interface RequestedFailoverResult {
-  promoted: NodeId;
-  epoch: number;
-  /** The time of the failover request (Unix time in ms). */
-  requestedAt: number;
-  durationsMs: { requested: number; promoted: number; propagated: number };
-}
+import type { RequestedFailoverResult } from "../../../state/switchover-record.ts";
 
 /** A failover that a Sentinel has accepted. The caller must close `epochListener`. */
 export interface AcceptedFailover {

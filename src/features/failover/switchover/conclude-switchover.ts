@@ -18,11 +18,8 @@ import { getReplicationInfo } from "../../../redis/info.ts";
 import { startSentinelFailover } from "../promotion/request-failover.ts";
 import { assertNoErrorReply } from "../promotion/pending-demotion.ts";
 import { applyTimingToAllSentinels } from "../../../engine/actions/sentinel-periods.ts";
-import {
-  resolveSwitchoverServerAddress,
-  SWITCHOVER_RECORD,
-  type SwitchoverRecord,
-} from "./switchover-record.ts";
+import { resolveSwitchoverServerAddress } from "./switchover-record.ts";
+import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../../../state/switchover-record.ts";
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import { restoreChangedSettings, restoreLeftoverSettings } from "./restore-settings.ts";
 import { evaluateSwitchover, isSwitchoverRecent, listRestorableLeftovers } from "./switchover-decision.ts";

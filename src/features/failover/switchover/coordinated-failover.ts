@@ -24,12 +24,8 @@ import { RedisError } from "../../../redis/redis-error.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
 import type { CoordinationIdentities } from "./coordination-check.ts";
 import type { MoveMasterState } from "./paused-failover.ts";
-import {
-  recordRequestedSentinel,
-  recordSwitchoverSetting,
-  SWITCHOVER_FENCE,
-  type MasterMoveMeasurements,
-} from "./switchover-record.ts";
+import { recordRequestedSentinel, recordSwitchoverSetting, SWITCHOVER_FENCE } from "./switchover-record.ts";
+import type { MasterMoveMeasurements } from "../../../state/switchover-record.ts";
 
 /** How long the leader may take to win the election and pause the master. It needs about three ticks (0.2 s). */
 const ELECTION_TIMEOUT_MS = 5_000;

@@ -31,12 +31,8 @@ import { runPausedFailover } from "./paused-failover.ts";
 import { computeSwitchoverPriorities } from "./plan-switchover.ts";
 import { restoreChangedSettings } from "./restore-settings.ts";
 import { selectFailoverSentinel } from "./switchover-decision.ts";
-import {
-  setSwitchoverSetting,
-  requireRunningSwitchover,
-  SWITCHOVER_RECORD,
-  type MasterMoveMeasurements,
-} from "./switchover-record.ts";
+import { setSwitchoverSetting, requireRunningSwitchover } from "./switchover-record.ts";
+import { SWITCHOVER_RECORD, type MasterMoveMeasurements } from "../../../state/switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
 import { renewReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 

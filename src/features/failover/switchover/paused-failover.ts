@@ -28,8 +28,8 @@ import {
   recordRequestedSentinel,
   resolveSwitchoverServerAddress,
   SWITCHOVER_FENCE,
-  type MasterMoveMeasurements,
 } from "./switchover-record.ts";
+import type { MasterMoveMeasurements } from "../../../state/switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
 import { isBeingFailedOver } from "../../../cluster/cluster-view.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";

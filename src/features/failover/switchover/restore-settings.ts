@@ -5,12 +5,12 @@ import { rewriteConfigFile } from "../../../engine/actions/config-rewrite.ts";
 import { withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { isSwitchoverRecent, listRestorableLeftovers, shouldRestoreSetting } from "./switchover-decision.ts";
+import { resolveSwitchoverServerAddress } from "./switchover-record.ts";
 import {
-  resolveSwitchoverServerAddress,
   SWITCHOVER_RECORD,
   type OriginalSettingValue,
   type SwitchoverRecord,
-} from "./switchover-record.ts";
+} from "../../../state/switchover-record.ts";
 
 export interface RestoreSettingsResult {
   /** The record's settings that a node may still have. */

@@ -32,7 +32,7 @@ import {
   SWITCHOVER_RECORD,
   type MasterMoveMeasurements,
   type SwitchoverRecord,
-} from "./switchover-record.ts";
+} from "../../../state/switchover-record.ts";
 import { prioritizeReplicaForPromotion } from "./switchover-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 

@@ -1,6 +1,6 @@
 import { addExternalMasterToProxy } from "../../../render/proxy/haproxy-checks.ts";
 import type { Topology } from "../../../config/topology.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../../state/adoption-records.ts";
 import { readStateRecord } from "../file-store.ts";
 
 /**
