@@ -1,4 +1,5 @@
-# README.md and values.schema.json are generated from this file. A comment that starts with `--` documents a value.
+# README.md, values.schema.json and files/defaults.json are generated from this file. A comment that starts with `--`
+# documents a value.
 
 # -- Has no effect in this chart. A parent chart can use it as the `condition` of its dependency.
 enabled: true

@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /* Contains only inhibition rules. It has no route, so it does not change where alerts are sent. */}}
 {{- if and .Values.metrics.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1alpha1") }}
 apiVersion: monitoring.coreos.com/v1alpha1

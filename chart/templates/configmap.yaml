@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /* Helm keeps this ConfigMap on uninstall, so that the next release can be checked against it. */}}
 {{- $annotations := dict "helm.sh/resource-policy" "keep" "vedette.io/server-image" (include "vedette.serverImage" .) "vedette.io/defaults" "2" "vedette.io/durability" (include "vedette.durability" .) }}
 apiVersion: v1

@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /* The supervisor's container runs the console (src/runtimes/kubernetes/pod-services.ts). */}}
 {{- if .Values.console.enabled }}
 {{- $values := .Values.console }}

@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /* Grafana's Helm charts discover dashboards by the label `grafana_dashboard`. */}}
 {{- if .Values.metrics.enabled }}
 {{- range $path, $_ := .Files.Glob "files/dashboards/*.json" }}

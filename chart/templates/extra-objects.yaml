@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- range .Values.extraObjects }}
 ---
 {{ toYaml . }}

@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /*
 The StatefulSets of the Sentinels and the data nodes. No pod has a fixed role: a node queries the current master at every
 start. Pods start in parallel, and are replaced one at a time, each after the previous one is ready.

@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- if .Values.podDisruptionBudget.enabled }}
 {{- range list "redis" "sentinel" }}
 ---

@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /* Relabels the targets, so that the rules and dashboards see the same labels in every runtime. */}}
 {{- if and .Values.metrics.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") }}
 {{- $name := include "vedette.fullname" . }}

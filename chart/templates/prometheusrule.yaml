@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /*
 Applies `metrics.alerts` and the cluster's size to the rules in files/alerts.yaml, which are the same in every runtime.
 */}}

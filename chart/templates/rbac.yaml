@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- if .Values.rbac.create }}
 {{- $name := include "vedette.fullname" . }}
 {{- $dataPods := include "vedette.podNames" (dict "root" . "component" "redis") | fromJsonArray }}

@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /*
 The role labeler keeps the master Service up to date while the supervisor's Kubernetes node is lost. That node may also have
 run the master, and Kubernetes starts no new supervisor while the old one might still be running. The role labeler is

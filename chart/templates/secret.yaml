@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /*
 The passwords are generated once. An upgrade, or a later release with the same name, reuses them. Pods mount the Secret even
 without authentication.

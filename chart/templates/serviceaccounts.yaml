@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- if .Values.serviceAccount.create }}
 {{- range list "redis" "supervisor" "role-labeler" }}
 {{- $name := include "vedette.serviceAccountName" (dict "root" $ "component" .) }}

@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- $redis := dict "root" . "component" "redis" }}
 {{- $sentinel := dict "root" . "component" "sentinel" }}
 

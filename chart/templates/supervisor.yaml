@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /*
 The supervisor. A StatefulSet replaces its pod only after the previous one is known to be gone. If an operator
 force-deletes a pod that still runs, a Lease decides which supervisor is active.

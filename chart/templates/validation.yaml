@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /*
 Refuses values that cannot work, and reports all of them at once. values.schema.json checks each value by itself. This
 template renders no objects. The init containers check the remaining rules of `vedette.yaml`.

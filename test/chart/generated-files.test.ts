@@ -28,6 +28,13 @@ it("generates values.schema.json from values.yaml and the configuration schema",
   await expectGeneratedFile("chart/values.schema.json", text);
 });
 
+it("generates files/defaults.json from values.yaml, which templates cannot read", async () => {
+  const defaults = Object.fromEntries(
+    readChartValues().map(({ path, defaultValue }) => [path, defaultValue]),
+  );
+  await expectGeneratedFile("chart/files/defaults.json", `${JSON.stringify(defaults, null, 2)}\n`);
+});
+
 it("generates the table in README.md from values.yaml", async () => {
   const rows = readChartValues().map(({ path, defaultValue, description }) => {
     const json = JSON.stringify(defaultValue);

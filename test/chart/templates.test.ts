@@ -21,7 +21,6 @@ import {
   type RenderedObject,
 } from "../support/helm.ts";
 import { findSchemaErrors } from "../support/kubernetes-schemas.ts";
-import { readChartValues } from "./values-file.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const MONITORING_PEER = { namespaceSelector: { matchLabels: { team: "monitoring" } } };
@@ -249,22 +248,6 @@ describe("Helm chart", () => {
       metadata: { labels: { tier: "any" } },
       spec: { nodeSelector: { pool: "shared" } },
     });
-  });
-
-  it("treats null like the default for every value that is empty by default", async () => {
-    const enabled = ["metrics.enabled=true", "console.enabled=true", "vedette.image.repository=vedette"];
-    const nulls = readChartValues()
-      .filter(
-        ({ path, defaultValue }) => path !== "config" && /^(?:""|{}|\[])$/.test(JSON.stringify(defaultValue)),
-      )
-      .map(({ path }) => `${path}=null`);
-    const render = async (values: string[]) =>
-      (await renderTemplates({}, { args: [`--set=${values.join()}`] })).filter(
-        ({ kind }) => kind !== "Secret",
-      );
-    const [expected, actual] = await Promise.all([render(enabled), render([...nulls, ...enabled])]);
-    expect(nulls).toContain("podAnnotations=null");
-    expect(actual).toEqual(expected);
   });
 
   it("lets commonLabels replace the version label without a duplicate key", async () => {
@@ -522,8 +505,7 @@ describe("Helm chart", () => {
       { sentinel: { quorum: 4 }, serviceAccount: { create: false } },
       /sentinel\.quorum: [^]*serviceAccount\.name: /,
     ],
-    [{ replica: { replicas: null } }, /replica.*replicas/],
-    [{ config: null }, /'config'|config is required/],
+    [{ replica: { replicas: "two" } }, /replica.*replicas/],
     [{ podAnnotations: { "checksum/config": "fixed" } }, /checksum.config/],
     [{ config: { backup: { dir: "/backups" } } }, /config.backup.*dir/],
     [

@@ -17,8 +17,8 @@ interface JsonSchema {
  * Returns chart/values.schema.json. Each value has the type of its default, unless `listConstraints` restricts it
  * further. Unknown values are refused, except under `global`, which all charts of a release share.
  *
- * Helm removes a value that is set to null, together with its default. The templates treat a missing mapping, list or
- * optional string as empty. All other values are required.
+ * Every value may be missing or null, which means its default (chart/templates/_defaults.tpl). Helm usually removes a
+ * null before it validates, but not with `--reuse-values`.
  */
 export function buildValuesSchema(): JsonSchema {
   const { properties = {} } = adaptToHelm(createConfigJsonSchema());
@@ -28,17 +28,24 @@ export function buildValuesSchema(): JsonSchema {
     const keys = path.split(".");
     const parent = keys.slice(0, -1).reduce<JsonSchema>((schema, key) => {
       const child = key === "global" ? { type: "object" } : createObjectSchema({});
-      if (schema.properties?.[key] === undefined) (schema.required ??= []).push(key);
-      return ((schema.properties ??= {})[key] ??= child);
+      return ((schema.properties ??= {})[key] ??= allowNull(child));
     }, root);
     const type = Array.isArray(defaultValue) ? "array" : typeof defaultValue;
     const constraint = constraints.find(([pattern]) => pattern.test(path))?.[1];
     const name = keys.at(-1) ?? "";
-    (parent.properties ??= {})[name] = { ...(constraint ?? { type }), description };
-    if (/^config$|Probe$/.test(path) || (typeof defaultValue !== "object" && defaultValue !== ""))
-      (parent.required ??= []).push(name);
+    (parent.properties ??= {})[name] = { ...allowNull(constraint ?? { type }), description };
   }
   return { $schema: "http://json-schema.org/draft-07/schema#", ...root };
+}
+
+function allowNull(schema: JsonSchema): JsonSchema {
+  const { type, enum: choices, anyOf } = schema;
+  return {
+    ...schema,
+    ...(type !== undefined && { type: [...new Set([type, "null"].flat())] }),
+    ...(Array.isArray(choices) && { enum: [...(choices as unknown[]), null] }),
+    ...(anyOf !== undefined && { anyOf: [...anyOf, { type: "null" }] }),
+  };
 }
 
 /** Returns the schemas of the values whose path matches a pattern, given the schemas of the `vedette.yaml` keys. */
@@ -47,11 +54,12 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
   const orEmpty = (schema: JsonSchema) => ({ anyOf: [{ const: "" }, schema] });
   const volumeSize = { type: "string", pattern: QUANTITY.source };
   const stringMap = { type: "object", additionalProperties: { type: "string" } };
+  const quantity = { type: ["string", "number", "null"] };
   const quantities = {
-    type: "object",
+    type: ["object", "null"],
     // Kubernetes would read `512m` as 0.512 bytes.
-    properties: { memory: { type: ["string", "number"], pattern: "^[\\d.]+([kMGT]|[KMGT]i|e\\d+)?$" } },
-    additionalProperties: { type: ["string", "number"] },
+    properties: { memory: { ...quantity, pattern: "^[\\d.]+([kMGT]|[KMGT]i|e\\d+)?$" } },
+    additionalProperties: quantity,
   };
   return [
     [/^engine$/, { enum: ["redis", "valkey"] }],
@@ -61,8 +69,8 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/^auth\.existingSecretKeys$/, getKey("kubernetes", "usersSecretKeys")],
     [/^replica\.replicas$/, getKey("redis", "replicas")],
     [/^sentinel\.replicas$/, getKey("sentinel", "count")],
-    [/^sentinel\.quorum$/, { type: ["integer", "null"], minimum: 1 }],
-    [/^sentinel\.downAfterMilliseconds$/, { type: ["integer", "null"], minimum: MIN_FENCE_DOWN_AFTER_MS }],
+    [/^sentinel\.quorum$/, { type: "integer", minimum: 1 }],
+    [/^sentinel\.downAfterMilliseconds$/, { type: "integer", minimum: MIN_FENCE_DOWN_AFTER_MS }],
     [/^service\.type$/, { enum: ["ClusterIP", "NodePort", "LoadBalancer"] }],
     [/^console\.service\.port$/, { type: "integer", minimum: 1, maximum: 65_535 }],
     [/^console\.ingress\.host$/, { type: "string", pattern: "^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$" }],

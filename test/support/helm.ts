@@ -50,10 +50,16 @@ interface RenderOptions {
  * Renders the release `cache` for a Kubernetes cluster with the Prometheus Operator.
  * @throws with Helm's output if the chart refuses the values
  */
-export async function renderTemplates(
+export async function renderTemplates(values: object, options?: RenderOptions): Promise<RenderedObject[]> {
+  const documents = parseAllDocuments(await renderManifest(values, options));
+  return documents.flatMap((each) => (each.toJS() as RenderedObject | null) ?? []);
+}
+
+/** Like `renderTemplates`, but returns the YAML text. */
+export function renderManifest(
   values: object,
   { chart = "chart", args = [], existing = [] }: RenderOptions = {},
-): Promise<RenderedObject[]> {
+): Promise<string> {
   const apiVersions = Object.keys(PROMETHEUS_OPERATOR_RESOURCES).map((each) => `--api-versions=${each}`);
   const render = (...extraArgs: string[]) =>
     runHelm(
@@ -69,12 +75,11 @@ export async function renderTemplates(
       ],
       JSON.stringify({ ...IMAGE_VALUES, ...values }),
     );
-  const manifest = await (existing === null
+  return existing === null
     ? render()
     : withFakeApi(existing.map(addReleaseMetadata), (file) =>
         render("--dry-run=server", "--disable-openapi-validation", `--kubeconfig=${file}`),
-      ));
-  return parseAllDocuments(manifest).flatMap((each) => (each.toJS() as RenderedObject | null) ?? []);
+      );
 }
 
 /** Returns the notes that Helm prints for the release `cache`, given the existing objects. */

@@ -1,3 +1,4 @@
+{{- include "vedette.applyDefaults" . -}}
 {{- /* `helm test` checks that Sentinel and the master Service lead to the same master, with all replicas online. */}}
 {{- $name := include "vedette.fullname" . }}
 {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
