@@ -99,8 +99,7 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 
 {{- if $deployed }}
-{{- /* Earlier versions of the chart wrote `docker.engine`. */}}
-{{- $engine := $deployed.engine | default (dig "docker" "engine" "redis" $deployed) }}
+{{- $engine := $deployed.engine | default "redis" }}
 {{- if ne $engine ($desired.engine | default "redis") }}
 {{- $errors = append $errors (printf "engine: another server may be unable to load the existing data. Set this value to %s, or install a new release and migrate to it with `vedette adopt`" $engine) }}
 {{- end }}
