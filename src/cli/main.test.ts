@@ -71,8 +71,8 @@ describe("advice outside an error's remedy", () => {
   });
 
   it("uses the program name in the problems of an invalid configuration", async () => {
-    expect(await runCli(["status", "-f", writeConfig("proxy: { statsPort: 1 }")], io)).toBe(2);
-    expect(stderr).toContain("`./vedette doctor`");
+    expect(await runCli(["status", "-f", writeConfig("backup: { dir: .vedette/mymaster }")], io)).toBe(2);
+    expect(stderr).toContain("`./vedette clean`");
   });
 });
 

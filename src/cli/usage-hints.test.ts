@@ -23,18 +23,11 @@ async function findParseError(line: string): Promise<unknown> {
   );
 }
 
-/** The command lines that need more than their key to reach the mistake. */
-const MISTAKES: Record<string, string> = {
-  "service --user": "service install --user",
-  "rotate --from": "rotate password --from x",
-  "start --force-master": "start redis-1 --force-master",
-};
-
 describe.each(Object.entries(USAGE_HINTS))("the hint for %s", (key, remedy) => {
   const hint = renderAdvice(remedy);
 
   it("follows the parser's error, and the command does not run", async () => {
-    const mistake = MISTAKES[key] ?? key.replace("*", "a b");
+    const mistake = key.replace("*", "a b");
     expect(await findParseError(mistake)).toBeInstanceOf(CommanderError);
     expect(await getUsageError(mistake)).toContain(`\n  ${hint}\n`);
   });
@@ -51,11 +44,8 @@ it.each([
   ["switchover redis-2", "vedette switchover --to NODE"],
   ["-f shop.yaml --yes switchover --candidate=redis-2", "vedette switchover --to NODE"],
   ["backup restore latest", "vedette restore latest"],
-  ["backup list --to s3://a", "--store LOCATION"],
   ["connect-slave-1 GET x", "vedette connect NODE -- GET"],
-  ["restore --to 10m", "vedette restore --to-time TIME"],
   ["logs -f redis-1", "vedette logs --follow"],
-  ["drill kill --json results.json", "redirect the output"],
   ["backup-list", "run `vedette backup list`\n"],
   ["stop", "to stop the whole cluster, run `vedette down`"],
   ["start", "to start the whole cluster, run `vedette up`"],

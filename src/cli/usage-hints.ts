@@ -1,38 +1,13 @@
-import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Remedy } from "../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, vedette, type Remedy } from "../base/remedy.ts";
 
 const SWITCH_OVER = advise`to move the master role to a node, run ${vedette`switchover --to NODE`}`;
 const EDIT_CONFIG = advise`edit ${CONFIG_FILE}, then run ${APPLY_CONFIG} to apply it`;
 
 /**
- * The right form of removed commands and flags, of usual mistakes, and of commands from patronictl and Docker Compose.
+ * The right form of usual mistakes, and of commands from patronictl and Docker Compose.
  * A key is a command, alone or followed by a word, by a flag, or by `*` for any unexpected argument.
  */
 export const USAGE_HINTS: Readonly<Record<string, Remedy>> = {
-  // Removed or renamed
-  ps: advise`run ${vedette`status`}; ${vedette`status --json`} also has each PID and uptime`,
-  metrics: advise`run ${vedette`status`} for throughput, memory, lag and clients, or ${vedette`console`}`,
-  addresses: advise`run ${vedette`connect-info`} to list the addresses, or ${vedette`doctor`} to test them`,
-  "backup release": advise`run ${vedette`history --incidents`}, then ${vedette`acknowledge ID --reason TEXT`}`,
-  "lost-writes --delete": advise`run ${vedette`acknowledge ID --reason TEXT --delete`}`,
-  incidents: advise`run ${vedette`history --incidents`}`,
-  "up --commit": advise`to change ports, authentication or TLS, run ${vedette`restart --all-at-once`}`,
-  "acl --allow-scripts": advise`Vedette never blocks scripts; run ${vedette`acl`} to see the permissions`,
-  "test-failover --fault": advise`to inject another fault, run ${vedette`drill hang`} or ${vedette`drill stop`}`,
-  "slowlog --raw": advise`to stream every command, run ${vedette`connect NODE -- MONITOR`}`,
-  "backup --cron": advise`set ${setting("backup.schedule")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
-  "restore --parallel": advise`all replicas resync at once; run ${vedette`restore ID`}`,
-  "upgrade --to": advise`run ${vedette`upgrade --target VERSION`}`,
-  "backup --to": advise`select the backup store with --store, as in ${vedette`backup --store LOCATION`}`,
-  "restore --to": advise`for a point in time, run ${vedette`restore --to-time TIME`}; for another backup store, ${vedette`restore ID --store LOCATION`}`,
-  "start --force-master": advise`run ${vedette`start NODE --as-master`}`,
-  "service --user": advise`run ${vedette`service install --user-unit`}`,
-  "rotate --from": advise`run ${vedette`rotate password --user NAME --from-file FILE`}`,
-  "benchmark --replicas": advise`run ${vedette`benchmark --read-replicas`}`,
-  "benchmark -n": advise`run ${vedette`benchmark --requests COUNT`}`,
-  "report --output": advise`run ${vedette`report --out FILE`}`,
-  "support-bundle --output": advise`run ${vedette`support-bundle --out FILE`}`,
-  "drill *": advise`give one scenario; to save the results, redirect the output of ${vedette`drill SCENARIO --json`}`,
-
   // Usual mistakes
   help: advise`run ${vedette`--help`}`,
   "switchover *": SWITCH_OVER,

@@ -1,19 +1,11 @@
-import { advise, setting, vedette, type Advice, type Remedy } from "../base/remedy.ts";
+import { advise, setting, type Advice, type Remedy } from "../base/remedy.ts";
 import { getDirectiveValueFormat, normalizeDirectiveName } from "./directives.ts";
 import { getReservedDirectiveHint } from "./reserved-directives.ts";
 
 const PASSWORD_HINT = advise`set ${setting("security.auth")}, and for your own password ${setting("security.passwordFile")}`;
 
-/** What to use instead of removed keys and of usual mistakes, by dotted key. */
+/** What to use instead of a commonly mistaken key, by dotted key. */
 export const KEY_HINTS: Readonly<Record<string, Remedy>> = {
-  // Removed
-  "docker.engine": advise`set ${setting("engine")} at the top level, where it applies to every runtime`,
-  "supervisor.restrictApplication": advise`delete it; Vedette only reports an application that overloads the cluster. To limit its commands, set ${setting("security.application.commands")}`,
-  "proxy.statsPort": advise`delete it; ${vedette`doctor`} checks that the proxy routes to the master`,
-  "logs.level": advise`delete it, and filter by level in your log shipper; see ${setting("logs.format")}`,
-  "logs.mode": advise`delete it; to let another user read the logs, set ${setting("logs.group")}`,
-
-  // Usual mistakes
   replicas: advise`set ${setting("redis.replicas")}`,
   port: advise`set ${setting("redis.port")}`,
   sentinels: advise`set ${setting("sentinel.count")}`,
