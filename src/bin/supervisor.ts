@@ -51,6 +51,7 @@ import { SafetyCopiesTask } from "../features/lost-writes/safety-copies-task.ts"
 import { BackupStoreWatcher } from "../features/backup/store-watch-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
 import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";
+import { createMigrationTask } from "../features/kubernetes/migration-task.ts";
 import { createUserSecretTask } from "../features/kubernetes/user-secret-task.ts";
 import { createServiceAddressTask } from "../features/kubernetes/service-address-task.ts";
 import { RoleLabelUpdater } from "../features/kubernetes/role-label-updater.ts";
@@ -196,6 +197,7 @@ function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime
     createRoleLabelTask(new RoleLabelUpdater(ctx, runtime.pods)),
     createPasswordSecretTask(runtime.passwordSecrets, ctx.clock),
     createUserSecretTask(ctx),
+    createMigrationTask(ctx),
     createServiceAddressTask(ctx, runtime.pods),
   ];
 }

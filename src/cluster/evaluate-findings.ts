@@ -49,6 +49,7 @@ import type { Snapshot } from "./snapshot.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
 import type { FindingCode } from "./finding-codes/finding-table.ts";
 import type { Severity } from "./finding-codes/finding-definition.ts";
+import { checkStateRecords } from "./checks/record-checks.ts";
 
 /**
  * Runs all checks on a snapshot and returns the findings, most severe first.
@@ -58,7 +59,9 @@ import type { Severity } from "./finding-codes/finding-definition.ts";
  * gets no finding about its replication link.
  */
 export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
-  const findings = replaceStarvedFindings(snapshot, runChecks(topology, snapshot));
+  const checked = replaceStarvedFindings(snapshot, runChecks(topology, snapshot));
+  const damaged = checkStateRecords(snapshot);
+  const findings = damaged.length === 0 ? checked : [...damaged, ...checked].sort(compareBySeriousness);
   return adaptActions(
     topology,
     snapshot.unappliedChanges == null ? findings : findings.map(adviseAroundEdit),

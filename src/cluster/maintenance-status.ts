@@ -7,6 +7,7 @@ import type { MasterActivity } from "./node-activity-report.ts";
 import type { ScriptProblems } from "./node-scripts.ts";
 import type { AssessedSafetyCopy } from "./safety-copy.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
+import type { Advice } from "../base/remedy.ts";
 
 /** The state of a scheduled task and the outcome of its last run. Times are wall clock ms. */
 export interface ScheduledTaskStatus {
@@ -206,6 +207,8 @@ export interface RecordedOperationsAndIncidents {
    * of the snapshot is valid.
    */
   unappliedChanges?: string | null;
+  /** The fields that come from these records are unknown, although they are null. */
+  damagedRecords?: DamagedRecord[];
   /** Null or absent if there is no uncommitted restore. */
   restore?: UncommittedRestoreStatus | null;
   /** Null or absent if no password rotation is in progress. */
@@ -267,4 +270,11 @@ export interface ChangedService {
   usedAddress: string;
   /** Null if the Service does not exist. */
   address: string | null;
+}
+
+/** A state record that cannot be read or rebuilt. */
+export interface DamagedRecord {
+  /** Names the file. */
+  problem: string;
+  next: Advice;
 }

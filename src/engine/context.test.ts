@@ -59,7 +59,9 @@ it("reports the owner of a foreign listener on a node's port, but none of its de
 it("reports the lease holder while waiting for the lease", async () => {
   const lines: string[] = [];
   const runtime = createFakeRuntime({
+    store: createMemoryStore(),
     stateDirectory: {
+      getUnmigratedFormat: () => null,
       acquireLease: async (name, _, wait) => {
         wait?.onWait?.("the supervisor (in progress: restart of redis-slave-2)");
         return createFakeLease();

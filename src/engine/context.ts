@@ -31,6 +31,9 @@ import type { AclUser } from "../config/acl-users.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { Reporter } from "../base/reporter.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+import { RESUME_LEASE_NAME } from "../cluster/failover-pause.ts";
+import { assertRecordsIntact, nullIfDamaged } from "./damaged-records.ts";
+import { migrateState } from "./migrate-state.ts";
 
 /**
  * The dependencies of code that also runs in the watch-only supervisor: topology, runtime, credentials, clock
@@ -201,7 +204,7 @@ export async function withPooledConnections<T>(
  */
 export async function trustExternalMasterOsUser<C extends ObservingContext>(ctx: C): Promise<C> {
   const { trustedUids } = ctx.access;
-  const owner = (await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD))?.owner ?? null;
+  const owner = (await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD).catch(nullIfDamaged))?.owner ?? null;
   if (owner === null || trustedUids === undefined) return ctx;
   return { ...ctx, access: { ...ctx.access, trustedUids: [...trustedUids, owner] } };
 }
@@ -236,7 +239,7 @@ export function appendHistory(
 
 /**
  * Runs `work` while holding the cluster's operation lease. `signal` aborts only the wait for the lease, not
- * the work.
+ * the work. First checks the state records and migrates them, unless the operation only repairs, stops or ends a pause.
  */
 export async function withLease<T>(
   ctx: ObservingContext,
@@ -251,6 +254,10 @@ export async function withLease<T>(
     ...(signal && { signal }),
   });
   try {
+    if (kind !== "repair" && kind !== "stop" && name !== RESUME_LEASE_NAME) {
+      await assertRecordsIntact(ctx.runtime.store);
+      await migrateState(ctx);
+    }
     return await work(lease);
   } finally {
     await lease.release();

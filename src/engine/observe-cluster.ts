@@ -57,6 +57,8 @@ import { addNodeLogErrorsToSnapshot } from "./log-reasons.ts";
 import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
 import { inspectLocalNodes } from "../runtimes/interface/node-host.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+import { listDamagedRecords, nullIfDamaged } from "./damaged-records.ts";
+import { DamagedRecordError } from "../state/cluster-store.ts";
 
 /** How long safe start normally fences a master (s). */
 const NORMAL_FENCE_SECONDS = 3;
@@ -255,6 +257,7 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     auxServices: inspectAuxServices(runtime.auxServices),
     supervisor: runtime.supervisor.getStatus(),
     operation: runtime.store.getOperation(),
+    damagedRecords: listDamagedRecords(runtime.store),
     pause: readActivePause(ctx),
     addressMismatch:
       ctx.unapplied === undefined ? runtime.stateDirectory.describeAddressDrift() : Promise.resolve(null),
@@ -267,9 +270,9 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     changedServices: runtime.store.read(CHANGED_SERVICES_RECORD),
     overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
     masterActivity: runtime.store.read(MASTER_ACTIVITY_RECORD),
-    externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
+    externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD).catch(nullIfDamaged),
     incidents: runtime.store.read(INCIDENTS_RECORD),
-    switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD),
+    switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD).catch(nullIfDamaged),
     backup: runtime.store.read(getScheduledRunRecord("backup")),
     prune: runtime.store.read(getScheduledRunRecord("prune")),
     backupInventory: runtime.store.read(BACKUP_INVENTORY_RECORD),
@@ -282,13 +285,28 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     keyCensus: runtime.store.read(KEY_CENSUS_RECORD),
     memoryGrowth: runtime.store.read(MEMORY_GROWTH_RECORD),
     alertDeliveryFailures: runtime.store.read(FAILED_ALERT_DELIVERIES_RECORD),
-    dismissed: runtime.store.read(DISMISSED_FINDINGS_RECORD),
+    dismissed: runtime.store.read(DISMISSED_FINDINGS_RECORD).catch(nullIfDamaged),
     availabilityHeartbeat: runtime.store.read(AVAILABILITY_HEARTBEAT_RECORD),
   });
 }
 
-async function readActivePause({ runtime, clock }: ObservingContext): Promise<FailoverPauseStatus | null> {
-  return getActiveFailoverPause(await runtime.store.read(FAILOVER_PAUSE_RECORD), clock.now());
+/** Returns the active failover pause. A damaged record counts as one, so that the supervisor does not act. */
+export async function readActivePause({
+  runtime,
+  clock,
+}: ObservingContext): Promise<FailoverPauseStatus | null> {
+  try {
+    return getActiveFailoverPause(await runtime.store.read(FAILOVER_PAUSE_RECORD), clock.now());
+  } catch (error) {
+    if (!(error instanceof DamagedRecordError)) throw error;
+    const now = clock.now();
+    return {
+      by: "an unknown user",
+      reason: "assumed, because its record is damaged",
+      since: now,
+      until: now,
+    };
+  }
 }
 
 /** Like `Promise.all`, but for an object of promises. */

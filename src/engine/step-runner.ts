@@ -171,7 +171,12 @@ const journalSchema = z.object({
 type Journal = z.infer<typeof journalSchema>;
 
 /** The journal of the last operation. It is informational only; no decision depends on it. */
-const JOURNAL_RECORD: StateRecord<Journal> = { name: "plans/last", scope: "host", schema: journalSchema };
+const JOURNAL_RECORD: StateRecord<Journal> = {
+  name: "plans/last",
+  scope: "host",
+  ifDamaged: "rebuild",
+  schema: journalSchema,
+};
 
 /**
  * Writes the journal, with fsync only at the start and the end of an operation.

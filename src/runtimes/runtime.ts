@@ -146,6 +146,12 @@ export interface StateDirectoryBinding {
   getAppliedProtections(): string[];
   /** Returns the `DEFAULTS_VERSION` of the last `bind`, or the current one for a new cluster. */
   getAppliedDefaultsVersion(): number;
+  /** Returns the build of Vedette at the last `bind`, or null if none is recorded. */
+  getAppliedBuild(): string | null;
+  /** Returns the earlier format that the state records may have, or null if they need no migration. */
+  getUnmigratedFormat(): number | null;
+  /** Raises the directory to the current format, which earlier versions refuse, and sets `getUnmigratedFormat`. */
+  setUnmigratedFormat(format: number | null): Promise<void>;
   /**
    * Marks the state directory as belonging to this topology, and updates the addresses in the files of
    * stopped nodes. Also sets up `logs.dir`. Throws if the cluster is running at other addresses.

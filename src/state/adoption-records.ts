@@ -67,6 +67,10 @@ export type ExternalMaster = z.infer<typeof externalMasterSchema>;
 export const EXTERNAL_MASTER_RECORD: StateRecord<ExternalMaster> = {
   name: "external-master",
   scope: "cluster",
+  ifDamaged: {
+    description: "the adoption of an external server",
+    next: "restore that file from a copy; if you delete it, Vedette forgets the server, which keeps the users and passwords that the adoption gave it",
+  },
   schema: externalMasterSchema,
 };
 
@@ -89,6 +93,10 @@ const externalMasterLoginSchema = z.object({
 export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMasterLoginSchema>> = {
   name: "secrets/external-master-login",
   scope: "cluster",
+  ifDamaged: {
+    description: "the original credentials of an adopted server",
+    next: "restore that file from a copy; if you delete it, set masteruser and masterauth on that server yourself after a rollback",
+  },
   schema: externalMasterLoginSchema,
 };
 
@@ -99,5 +107,9 @@ export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMa
 export const SAVED_USERS_RECORD: StateRecord<Record<string, string[][]>> = {
   name: "secrets/users-before-adoption",
   scope: "cluster",
+  ifDamaged: {
+    description: "the ACL users from before an adoption",
+    next: "restore that file from a copy; if you delete it, the end of the adoption removes the users that you created manually",
+  },
   schema: z.record(z.string(), z.array(z.array(z.string()))),
 };

@@ -54,11 +54,15 @@ export interface StateRecord<T> {
    */
   merge?(preferred: T, other: T): T;
   /**
-   * Set for a record that protects data: reading it throws if it is corrupt, with this description and
-   * suggested next step. Any other corrupt record is treated as missing.
+   * What a reader gets if the stored value does not match the schema. `rebuild` treats it as missing, and is only for
+   * what Vedette can observe again. Otherwise the read throws a `DamagedRecordError`; also list the record in
+   * `engine/damaged-records.ts`.
    */
-  critical?: { description: string; next: Advice };
+  ifDamaged: "rebuild" | { description: string; next: Advice };
 }
+
+/** A state record that Vedette cannot rebuild does not match its schema. */
+export class DamagedRecordError extends VedetteError {}
 
 /** No reachable host has a blob, and an unreachable or excluded host may have it. */
 export class BlobUnreachableError extends VedetteError {}

@@ -13,6 +13,7 @@ import {
 const FAILOVER_LOG_RECORD: StateRecord<FailoverEntry[]> = {
   name: "lost-writes/failovers",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.array(FailoverEntry),
   merge: mergeFailoverLogs,
 };
@@ -24,6 +25,7 @@ const MAX_CLOSED_ENTRIES = 50;
 export const CLEAN_STOPS_RECORD: StateRecord<CleanStop[]> = {
   name: "lost-writes/clean-stops",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.array(CleanStop),
   merge: mergeCleanStops,
 };

@@ -18,6 +18,7 @@ const DAMAGE: Incident = {
 export const INCIDENTS_RECORD: StateRecord<Incident[]> = {
   name: "incidents",
   scope: "host",
+  ifDamaged: "rebuild",
   // An exception would hide the valid entries, and would keep new incidents from being recorded.
   schema: z.unknown().transform((entries) => {
     if (!Array.isArray(entries)) return [DAMAGE];

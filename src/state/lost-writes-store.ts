@@ -52,7 +52,7 @@ const getEntryRecord = ({ id }: LostWritesRef): StateRecord<LostWrites> => ({
   name: `${LOST_WRITES_FOLDER}/${id}`,
   scope: "host",
   schema: lostWritesSchema,
-  critical: {
+  ifDamaged: {
     description: "the writes that were lost in a failover",
     next: advise`run ${vedette`lost-writes`}`,
   },
@@ -60,6 +60,7 @@ const getEntryRecord = ({ id }: LostWritesRef): StateRecord<LostWrites> => ({
 const getKeyDigestsRecord = ({ id }: LostWritesRef): StateRecord<KeyDigests> => ({
   name: `${LOST_WRITES_FOLDER}/${id}.keys`,
   scope: "host",
+  ifDamaged: "rebuild",
   schema: KeyDigests,
 });
 

@@ -32,6 +32,7 @@ const selectNewer = <T extends { time: number }>(one: T, other: T) => (other.tim
 export const KEY_CENSUS_RECORD: StateRecord<KeyCensusSummary> = {
   name: "run/key-census",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({
     time: z.number(),
     durationMs: z.number(),
@@ -83,6 +84,7 @@ export interface KeyCensusDetails {
 export const KEY_CENSUS_DETAILS_RECORD: StateRecord<KeyCensusDetails> = {
   name: "key-names/census",
   scope: "host",
+  ifDamaged: "rebuild",
   merge: selectNewer,
   schema: z.object({
     time: z.number(),
@@ -105,5 +107,6 @@ export const KEY_CENSUS_DETAILS_RECORD: StateRecord<KeyCensusDetails> = {
 export const MEMORY_GROWTH_RECORD: StateRecord<MemoryGrowth> = {
   name: "run/memory-growth",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({ time: z.number(), usedBytes: z.number(), bytesPerSecond: z.number().positive() }),
 };

@@ -69,8 +69,8 @@ const restoreRecordSchema = z.object({
   oldDataPaths: z.record(z.string(), z.string()),
   /** Null until all nodes have stopped. No file is moved before it is recorded. */
   previousData: previousDataSchema.nullable(),
-  /** One entry for each rollback of a cluster that had started. Absent before the first one. */
-  rolledBackData: z.array(rolledBackDataSchema).optional(),
+  /** One entry for each rollback of a cluster that had started. */
+  rolledBackData: z.array(rolledBackDataSchema),
   /** The node that receives the restored data or, once a rollback has started, that loads the previous data. */
   master: z.string(),
   /** The master before the restore, or null if it was unknown. */
@@ -98,7 +98,7 @@ export const RESTORE_RECORD: StateRecord<RestoreRecord> = {
   name: "restore",
   scope: "cluster",
   schema: restoreRecordSchema,
-  critical: {
+  ifDamaged: {
     description: "the progress of a restore",
     next: "before you delete that file, check the aside-* directories in the data directories: they contain the previous data",
   },

@@ -28,7 +28,7 @@ export const PASSWORD_ROTATION_RECORD: StateRecord<PasswordRotationRecord> = {
   name: "rotation",
   scope: "cluster",
   schema: rotationRecordSchema,
-  critical: {
+  ifDamaged: {
     description: "the progress of a password rotation",
     next: "before you delete that file, check *.next and *.previous in secrets/: they contain the new and the previous passwords",
   },

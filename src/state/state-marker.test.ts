@@ -22,9 +22,11 @@ import {
   getPreviousStateDir,
   hasChangedAddresses,
   getBackupOrigin,
-  STATE_FORMAT_VERSION,
+  getUnmigratedFormat,
+  readStateDirMarker,
   writeStateDirMarker,
 } from "./state-marker.ts";
+import { STATE_FORMAT_VERSION } from "./state-format.ts";
 
 let base: string;
 beforeEach(() => {
@@ -121,12 +123,6 @@ describe("a state directory", () => {
     rmSync(moved, { recursive: true });
     expect(getId(copy)).toBe(copyId);
   });
-
-  it("accepts any configuration file if the marker is corrupt", () => {
-    writeStateDirMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
-    writeFileSync(getStatePaths(createTopology()).marker, "{");
-    expect(() => openState(createTopology("b.yaml"))).not.toThrow();
-  });
 });
 
 describe("changed addresses", () => {
@@ -163,11 +159,11 @@ describe("changed addresses", () => {
 
 describe("the schema of a state directory", () => {
   /** Writes `marker` as `cluster.json`, and returns the error from opening the directory. */
-  function openWithMarker(marker: object, dataDir = join(createTopology().stateDir, "data")): UsageError {
-    const { redis, ...settings } = createTopology();
-    const topology: Topology = { ...settings, redis: { ...redis, nodes: [{ ...redis.nodes[0], dataDir }] } };
+  function openWithMarker(marker: object | string): UsageError {
+    const topology = createTopology();
     mkdirSync(topology.stateDir, { recursive: true, mode: 0o700 });
-    writeFileSync(getStatePaths(topology).marker, JSON.stringify(marker));
+    const text = typeof marker === "string" ? marker : JSON.stringify(marker);
+    writeFileSync(getStatePaths(topology).marker, text);
     try {
       openState(topology);
     } catch (error) {
@@ -176,37 +172,34 @@ describe("the schema of a state directory", () => {
     }
     throw new Error("the state directory was accepted");
   }
-  const earlierMarker = { schema: 1, topology: "../../vedette.yaml", runtime: "local", nodes: [] };
 
   it("is recorded in the marker", () => {
     const paths = getStatePaths(createTopology());
     writeStateDirMarker(createTopology(), paths);
-    expect(JSON.parse(readFileSync(paths.marker, "utf8"))).toMatchObject({ schema: 2 });
+    expect(readStateDirMarker(paths)?.schema).toBe(STATE_FORMAT_VERSION);
+    expect(getUnmigratedFormat(readStateDirMarker(paths))).toBeNull();
   });
 
-  it("is refused if it is earlier, with the directory, the data files and the migration steps", () => {
+  it("stays marked as unmigrated when the marker of an earlier format is written again", () => {
+    const paths = getStatePaths(createTopology());
+    writeStateDirMarker(createTopology(), paths);
+    writeFileSync(paths.marker, JSON.stringify({ ...readStateDirMarker(paths), schema: 2 }));
+    for (let count = 0; count < 2; count++) writeStateDirMarker(createTopology(), paths);
+    expect(readStateDirMarker(paths)).toMatchObject({ schema: STATE_FORMAT_VERSION, migratingFrom: 2 });
+  });
+
+  it("is refused unchanged if it is later, even if the marker has no other known field", () => {
     const { stateDir } = createTopology();
-    const { message, next } = openWithMarker(earlierMarker);
-    expect(message).toContain(`opening ${stateDir}: an earlier version of Vedette`);
-    expect(message).toContain(`The RDB and AOF files are in ${stateDir}/data`);
-    expect(next).toMatch(
-      /vedette backup.*vedette down.*move the directory away.*vedette up.*vedette restore ID/,
-    );
+    const marker = { schema: STATE_FORMAT_VERSION + 1, build: "9.0.0+abc" };
+    const { message, next } = openWithMarker(marker);
+    expect(message).toContain(`opening ${stateDir}/cluster.json: a later version of Vedette`);
+    expect(next).toContain("install Vedette 9.0.0+abc");
     expect(readdirSync(stateDir)).toEqual(["cluster.json"]);
-    expect(readFileSync(join(stateDir, "cluster.json"), "utf8")).toBe(JSON.stringify(earlierMarker));
+    expect(readFileSync(join(stateDir, "cluster.json"), "utf8")).toBe(JSON.stringify(marker));
   });
 
-  it("is refused if it is later, even if the marker has no other known field", () => {
-    expect(openWithMarker({ schema: STATE_FORMAT_VERSION + 1 }).message).toContain(
-      "a later version of Vedette",
-    );
-  });
-
-  it("requires `vedette clean` for the migration if the data is outside the state directory", () => {
-    const inVolumes = openWithMarker({ ...earlierMarker, runtime: "docker" });
-    expect(inVolumes.message).toContain("Docker volumes");
-    expect(inVolumes.next).toContain("vedette clean");
-    expect(openWithMarker(earlierMarker, join(base, "data")).next).toContain("vedette clean");
+  it.each(["", '{"schema": 2, "topo', "{}"])("is refused if the marker is damaged: %j", (text) => {
+    expect(openWithMarker(text).message).toMatch(/cluster\.json.*damaged/);
   });
 });
 

@@ -4,23 +4,22 @@ import { hostname } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import * as z from "zod";
 import { UsageError } from "../base/errors.ts";
-import { advise, setting, shell, vedette, type Advice } from "../base/remedy.ts";
+import { advise, setting, shell, vedette } from "../base/remedy.ts";
 import { getEffectiveDurability } from "../cluster/durability-change.ts";
 import { listProtections } from "../cluster/protections.ts";
 import type { Durability } from "../config/settings/durability.ts";
 import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../config/topology.ts";
 import type { OwnBackupOrigin } from "./backup-origin.ts";
-import { createPrivateDir, readJson, replaceJson } from "./state-files.ts";
+import { createPrivateDir, readJson, readText, replaceJson } from "./state-files.ts";
 import { getTlsFiles, type TlsFiles } from "../config/settings/security-settings.ts";
-import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
 import { checkEngineUnchanged, type ServerEngine } from "../config/settings/server-engine.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import type { StatePaths } from "./state-paths.ts";
 import { DEFAULTS_VERSION } from "../config/changed-defaults.ts";
 import { ignoreInGit } from "./git-ignore.ts";
-
-/** The version of the state directory's format. Increase it whenever a state file is renamed or changes incompatibly. */
-export const STATE_FORMAT_VERSION = 2;
+import { tryParseJson } from "../base/file-reads.ts";
+import { BUILD } from "../base/version.ts";
+import { assertMarkerFormatSupported, STATE_FORMAT_VERSION } from "./state-format.ts";
 
 /**
  * The contents of `cluster.json`, which ties a state directory to one configuration file and records how the
@@ -30,7 +29,12 @@ export const STATE_FORMAT_VERSION = 2;
  * count as the `vedette.yaml` that `vedette init` would write.
  */
 export interface StateDirMarker {
-  schema: typeof STATE_FORMAT_VERSION;
+  /** The format of the state directory. A version that supports only earlier ones refuses to open it. */
+  schema: number;
+  /** The format that state records may still have. Absent once they are migrated. */
+  migratingFrom?: number;
+  /** The build of Vedette that last wrote the marker. Absent in older markers. */
+  build?: string;
   /** Unique cluster ID, independent of the name and location. Absent in older markers. */
   id?: string;
   /**
@@ -98,7 +102,7 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     bind,
   }));
   replaceJson(paths.marker, {
-    schema: STATE_FORMAT_VERSION,
+    ...describeFormat(getUnmigratedFormat(before)),
     id: before?.id ?? randomUUID(),
     ...(copyId !== undefined && { copyId }),
     name: topology.name,
@@ -114,6 +118,23 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     protections: listProtections(topology),
     defaults: DEFAULTS_VERSION,
   } satisfies StateDirMarker);
+}
+
+/** Returns the earlier format that the state records may have, or null if they need no migration. */
+export function getUnmigratedFormat(marker: StateDirMarker | null): number | null {
+  if (marker === null) return null;
+  return marker.migratingFrom ?? (marker.schema < STATE_FORMAT_VERSION ? marker.schema : null);
+}
+
+/** Raises the marker to the current format, and records whether the state records still have an earlier one. */
+export function writeMarkerFormat(paths: StatePaths, unmigratedFormat: number | null): void {
+  const marker = readStateDirMarker(paths);
+  if (marker !== null)
+    replaceJson(paths.marker, { ...marker, migratingFrom: undefined, ...describeFormat(unmigratedFormat) });
+}
+
+function describeFormat(from: number | null): Pick<StateDirMarker, "schema" | "build" | "migratingFrom"> {
+  return { schema: STATE_FORMAT_VERSION, build: BUILD, ...(from !== null && { migratingFrom: from }) };
 }
 
 /**
@@ -168,62 +189,21 @@ export function assertStateDirUsable(topology: Topology, paths: StatePaths): voi
 }
 
 /**
- * Checks that the state directory has this version's format. Call it before anything in the directory is
- * created or changed: this version cannot see the locks and state records of another format.
- *
- * @param marker the parsed contents of `cluster.json`; a missing or corrupt marker passes the check
- * @throws {UsageError} if an earlier or later version of Vedette wrote the marker
+ * Checks that this version can read the state directory. Call it before anything in the directory is created or changed.
+ * @throws {UsageError} if the format is unsupported, or the marker is damaged
  */
-export function assertStateFormatSupported(
-  topology: Topology,
-  paths: StatePaths,
-  marker: unknown = readJson(paths.marker),
-): void {
-  const { schema, runtime = topology.runtime } = markerVersionSchema.safeParse(marker).data ?? {};
-  if (schema === undefined || schema === STATE_FORMAT_VERSION) return;
-  const location = getDataLocation(topology, runtime);
+export function assertStateFormatSupported({ runtime }: Topology, { marker: file }: StatePaths): void {
+  const text = readText(file);
+  const marker = tryParseJson(text);
+  assertMarkerFormatSupported(file, marker);
+  // The other hosts, or the ConfigMap, have the cluster's ID, so the marker is written again.
+  if (text === null || isStateDirMarker(marker) || RUNTIME_TRAITS[runtime].spansHosts) return;
   throw new UsageError(
-    `opening ${paths.root}: ${schema < STATE_FORMAT_VERSION ? "an earlier" : "a later"} version of Vedette wrote this ` +
-      `state directory (schema ${schema}; this version supports only schema ${STATE_FORMAT_VERSION}). It was not changed. ` +
-      `The RDB and AOF files are in ${location.description}`,
-    { next: describeDataMigration(location) },
+    `opening ${file}, which records the cluster's ID and addresses: the file is damaged; nothing was changed`,
+    {
+      next: advise`restore it from a copy; or delete it and run ${vedette`up`}, which gives the cluster a new ID, so that ${vedette`backup import NAME`} must take over its earlier backups`,
+    },
   );
-}
-
-interface DataLocation {
-  description: string;
-  isInStateDir: boolean;
-}
-
-/** Returns where a runtime keeps the data. A later version may have recorded a runtime that this one lacks. */
-function getDataLocation({ name, redis, stateDir }: Topology, recordedRuntime: string): DataLocation {
-  const dataDirs = redis.nodes.map(({ dataDir }) => dataDir);
-  switch (RUNTIME_KINDS.find((kind) => kind === recordedRuntime)) {
-    case "local":
-    case "hosts":
-      return {
-        description: dataDirs.join(", "),
-        isInStateDir: dataDirs.every((dir) => isInsideDir(dir, stateDir)),
-      };
-    case "docker":
-      return { description: `the Docker volumes of cluster ${name}`, isInStateDir: false };
-    case "kubernetes":
-      return { description: "the persistent volumes of the Redis pods", isInStateDir: false };
-    case undefined:
-      return { description: dataDirs.join(", "), isInStateDir: false };
-  }
-}
-
-/**
- * Returns the steps that move the data to a new cluster. The backup must be named by its ID, because the new
- * cluster has a new identity and `latest` selects only its own backups.
- */
-function describeDataMigration({ isInStateDir }: DataLocation): Advice {
-  // Volumes and external data directories would outlive the state directory, and still belong to the old cluster.
-  const removal = isInStateDir
-    ? advise`run ${vedette`backup`} and ${vedette`down`}, then move the directory away`
-    : advise`run ${vedette`backup`}, make sure that you have the backup outside the cluster, then run ${vedette`clean`}`;
-  return advise`with the version that created the directory, ${removal}; with this version, run ${vedette`up`} and ${vedette`restore ID`}, where ID is the backup's file name without extensions, such as dump-20260101-120000`;
 }
 
 function assertSameEngine({ name, runtime, engine }: Topology, marker: StateDirMarker): void {
@@ -352,11 +332,12 @@ function getRelativeConfigFile(topology: Topology, paths: StatePaths): string {
   );
 }
 
-/** The fields that identify the format of a marker, whatever else a later version changes. */
-const markerVersionSchema = z.object({ schema: z.number(), runtime: z.string().optional().catch(undefined) });
-
 /** The fields that markers of every Vedette version have. */
-const minimalMarkerSchema = z.object({ topology: z.string(), nodes: z.array(z.unknown()) });
+const minimalMarkerSchema = z.object({
+  schema: z.number(),
+  topology: z.string(),
+  nodes: z.array(z.object({ id: z.string() })),
+});
 
 /** Returns true if `value` has the minimal fields of a state marker. */
 export function isStateDirMarker(value: unknown): value is StateDirMarker {

@@ -19,6 +19,7 @@ import { ScriptProblems } from "../cluster/node-scripts.ts";
 import { AssessedSafetyCopy } from "../cluster/safety-copy.ts";
 import type { StateRecord } from "./cluster-store.ts";
 import { ImportedBackupOrigin } from "./backup-origin.ts";
+import { advise, vedette } from "../base/remedy.ts";
 
 /**
  * A pause of automatic failover. It is recorded before the first Sentinel is changed and kept until the last
@@ -43,6 +44,10 @@ export type FailoverPauseRecord = z.infer<typeof pauseRecordSchema>;
 export const FAILOVER_PAUSE_RECORD: StateRecord<FailoverPauseRecord> = {
   name: "run/pause",
   scope: "cluster",
+  ifDamaged: {
+    description: "a pause of automatic failover",
+    next: advise`delete that file, which ends the pause, and run ${vedette`doctor --fix`}, which restores the Sentinels' timing`,
+  },
   schema: pauseRecordSchema,
 };
 
@@ -50,6 +55,10 @@ export const FAILOVER_PAUSE_RECORD: StateRecord<FailoverPauseRecord> = {
 export const SWITCHOVER_SCHEDULE_RECORD: StateRecord<SwitchoverSchedule> = {
   name: "run/switchover-schedule",
   scope: "cluster",
+  ifDamaged: {
+    description: "a scheduled switchover",
+    next: advise`delete that file, and schedule the switchover again with ${vedette`switchover --at TIME`}`,
+  },
   schema: z.object({
     id: z.string(),
     at: z.object({ time: z.number(), utcOffsetMinutes: z.number() }),
@@ -67,6 +76,7 @@ export const SWITCHOVER_SCHEDULE_RECORD: StateRecord<SwitchoverSchedule> = {
 export const PASSWORD_SECRET_CHANGES_RECORD: StateRecord<PasswordSecretChanges> = {
   name: "run/password-secret",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({ secret: z.string(), users: z.array(z.enum(ACL_USERS)), problems: z.array(z.string()) }),
 };
 
@@ -74,6 +84,7 @@ export const PASSWORD_SECRET_CHANGES_RECORD: StateRecord<PasswordSecretChanges> 
 export const CHANGED_USER_SECRETS_RECORD: StateRecord<ChangedUserSecret[]> = {
   name: "run/user-secrets",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.array(
     z.object({ user: z.string(), secret: z.string(), isUsable: z.boolean(), nodes: z.array(z.string()) }),
   ),
@@ -83,6 +94,7 @@ export const CHANGED_USER_SECRETS_RECORD: StateRecord<ChangedUserSecret[]> = {
 export const CERTIFICATE_RENEWAL_RECORD: StateRecord<CertificateRenewalStatus> = {
   name: "run/certificate-renewal",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({
     target: z.string(),
     attempts: z.number(),
@@ -95,6 +107,7 @@ export const CERTIFICATE_RENEWAL_RECORD: StateRecord<CertificateRenewalStatus> =
 export const CHANGED_SERVICES_RECORD: StateRecord<ChangedService[]> = {
   name: "run/changed-services",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.array(z.object({ node: z.string(), usedAddress: z.string(), address: z.string().nullable() })),
 };
 
@@ -102,6 +115,7 @@ export const CHANGED_SERVICES_RECORD: StateRecord<ChangedService[]> = {
 export const APPLICATION_OVERLOAD_RECORD: StateRecord<OverloadEvent[]> = {
   name: "run/overloads",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.array(
     z.object({
       cause: z.enum(["endless-scripts", "blocked-nodes", "sentinel-memory"]),
@@ -115,6 +129,7 @@ export const APPLICATION_OVERLOAD_RECORD: StateRecord<OverloadEvent[]> = {
 export const MASTER_ACTIVITY_RECORD: StateRecord<MasterActivity> = {
   name: "run/master-activity",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: MasterActivity,
 };
 
@@ -122,6 +137,7 @@ export const MASTER_ACTIVITY_RECORD: StateRecord<MasterActivity> = {
 export const WRITE_OUTAGE_RECORD: StateRecord<{ since: number }> = {
   name: "run/outage",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({ since: z.number() }),
 };
 
@@ -132,6 +148,7 @@ export const WRITE_OUTAGE_RECORD: StateRecord<{ since: number }> = {
 export const AVAILABILITY_HEARTBEAT_RECORD: StateRecord<AvailabilityHeartbeat> = {
   name: "availability/heartbeat",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({
     at: z.number(),
     periods: z.array(
@@ -155,6 +172,10 @@ export const AVAILABILITY_HEARTBEAT_RECORD: StateRecord<AvailabilityHeartbeat> =
 export const PREVIOUS_BINARY_RECORD: StateRecord<{ by: string; version: string | null }> = {
   name: "previous-binary",
   scope: "cluster",
+  ifDamaged: {
+    description: "the server version before the last upgrade",
+    next: advise`delete that file; to go back to that version, then run ${vedette`upgrade --target VERSION`}`,
+  },
   schema: z.object({ by: z.string(), version: z.string().nullable() }),
 };
 
@@ -174,6 +195,7 @@ const scheduledRunSchema = z.object({
 export const getScheduledRunRecord = (task: ScheduledTask): StateRecord<ScheduledTaskStatus> => ({
   name: `run/${task}`,
   scope: "host",
+  ifDamaged: "rebuild",
   schema: scheduledRunSchema,
 });
 
@@ -231,6 +253,7 @@ export type AofArchiveState = z.infer<typeof archiveStateSchema>;
 export const AOF_ARCHIVE_POSITION_RECORD: StateRecord<AofArchiveState> = {
   name: "run/archive",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: archiveStateSchema,
 };
 
@@ -238,6 +261,7 @@ export const AOF_ARCHIVE_POSITION_RECORD: StateRecord<AofArchiveState> = {
 export const ARCHIVE_SPACE_RECORD: StateRecord<string[]> = {
   name: "run/archive-space",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.array(z.string()),
 };
 
@@ -267,6 +291,7 @@ export type ReplicationDelays = z.infer<typeof replicationDelaysSchema>;
 export const REPLICATION_DELAYS_RECORD: StateRecord<ReplicationDelays> = {
   name: "availability/replication-delays",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: replicationDelaysSchema,
 };
 
@@ -278,6 +303,7 @@ const keyCountsSchema = z.record(z.string(), z.number());
 export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
   name: "run/keys",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({
     id: z.string().nullable(),
     location: z.string(),
@@ -298,6 +324,7 @@ export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
 export const SAFETY_COPIES_RECORD: StateRecord<AssessedSafetyCopy[]> = {
   name: "run/safety-copies",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.array(AssessedSafetyCopy),
 };
 
@@ -305,6 +332,7 @@ export const SAFETY_COPIES_RECORD: StateRecord<AssessedSafetyCopy[]> = {
 export const SCRIPT_PROBLEMS_RECORD: StateRecord<ScriptProblems[]> = {
   name: "run/script-problems",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.array(ScriptProblems),
 };
 
@@ -312,6 +340,7 @@ export const SCRIPT_PROBLEMS_RECORD: StateRecord<ScriptProblems[]> = {
 export const FAILED_ALERT_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> = {
   name: "run/undelivered",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({ receivers: z.array(z.object({ id: z.string(), reason: z.string().nullable() })) }),
 };
 
@@ -322,6 +351,7 @@ export const FAILED_ALERT_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> 
 export const TEST_ALERT_RECORD: StateRecord<{ id: string; until: number }> = {
   name: "run/test-alert",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({ id: z.string(), until: z.number() }),
 };
 
@@ -329,6 +359,10 @@ export const TEST_ALERT_RECORD: StateRecord<{ id: string; until: number }> = {
 export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismissal>> = {
   name: "dismissed",
   scope: "host",
+  ifDamaged: {
+    description: "the dismissed findings",
+    next: "delete that file, and dismiss the findings again",
+  },
   schema: z.record(z.string(), z.object({ reason: z.string(), by: z.string(), at: z.number() })),
 };
 
@@ -336,6 +370,7 @@ export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismis
 export const BACKUP_INVENTORY_RECORD: StateRecord<BackupInventory> = {
   name: "run/backup-inventory",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.object({
     location: z.string(),
     originId: z.string(),
@@ -355,5 +390,23 @@ export const BACKUP_INVENTORY_RECORD: StateRecord<BackupInventory> = {
 export const IMPORTED_BACKUP_ORIGINS_RECORD: StateRecord<ImportedBackupOrigin[]> = {
   name: "imported",
   scope: "cluster",
+  ifDamaged: {
+    description: "the imported backups",
+    next: advise`delete that file, and run ${vedette`backup import NAME`} again; no backup is lost`,
+  },
   schema: z.array(ImportedBackupOrigin),
+};
+
+/**
+ * Whether each node should run. A number is a lease token: the node stays down while that lease is held. Each host
+ * writes its own file, so the store reads it only to report damage.
+ */
+export const DESIRED_STATE_RECORD: StateRecord<Record<string, boolean | number>> = {
+  name: "run/desired-state",
+  scope: "cluster",
+  schema: z.record(z.string(), z.union([z.boolean(), z.number()])),
+  ifDamaged: {
+    description: "which nodes should be running",
+    next: advise`delete that file, and run ${vedette`up`}, which starts all nodes`,
+  },
 };

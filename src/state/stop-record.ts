@@ -27,5 +27,9 @@ export type StoppedFiles = z.infer<typeof StoppedFiles>;
 export const STOPPED_FILES_RECORD: StateRecord<Record<string, StoppedFiles>> = {
   name: "stopped-files",
   scope: "cluster",
+  ifDamaged: {
+    description: "the nodes' files at the last stop",
+    next: "make sure that no data directory was replaced with an older copy since then, and delete that file",
+  },
   schema: z.record(z.string(), StoppedFiles),
 };

@@ -2,6 +2,7 @@ import * as z from "zod";
 import type { NodeId } from "../config/topology.ts";
 import type { StateRecord } from "./cluster-store.ts";
 import type { RecordedPromotionCandidate } from "./history-file.ts";
+import { advise, vedette } from "../base/remedy.ts";
 
 /** The result of a requested failover. Durations are in ms since the request. */
 export interface RequestedFailoverResult {
@@ -82,5 +83,9 @@ const requiredFieldsSchema = z.object({
 export const SWITCHOVER_RECORD: StateRecord<SwitchoverRecord> = {
   name: "plans/switchover",
   scope: "cluster",
+  ifDamaged: {
+    description: "the progress of a switchover",
+    next: advise`delete that file, and run ${vedette`doctor`}, which reports the settings that an interrupted switchover has left`,
+  },
   schema: z.custom<SwitchoverRecord>((value) => requiredFieldsSchema.safeParse(value).success),
 };

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { UsageError } from "../base/errors.ts";
-import { STATE_FORMAT_VERSION } from "../state/state-marker.ts";
+import { STATE_FORMAT_VERSION } from "../state/state-format.ts";
 import { loadTopologyWithRuntime } from "./open-runtime.ts";
 
 let dir: string;
@@ -82,6 +82,6 @@ describe("a state directory with another schema", () => {
   it("is refused before the runtime is selected", () => {
     writeRuntimeConfig(null);
     markStartedWith("docker", 1);
-    expect(() => selectTopology("local")).toThrow("an earlier version of Vedette wrote this state directory");
+    expect(() => selectTopology("local")).toThrow("an unreleased version of Vedette wrote it");
   });
 });

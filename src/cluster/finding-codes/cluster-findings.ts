@@ -63,6 +63,16 @@ export const CLUSTER_FINDINGS = {
     action:
       "Recreate a missing Service, then delete all of the cluster's pods at once. With ephemeral storage, that erases the data.",
   },
+  STATE_RECORD_DAMAGED: {
+    rank: 27,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["error"],
+    risk: "operations are refused, and the supervisor may be unable to repair the cluster",
+    meaning:
+      "A file in the state directory cannot be read, and records something that Vedette cannot observe again, such as a pause, a switchover or an adoption. Redis and Sentinel are not affected.",
+    action: "Restore the file from a copy, or follow the finding's advice for that file.",
+  },
   CONFIG_NOT_APPLIED: {
     rank: 30,
     reportedBy: "status",

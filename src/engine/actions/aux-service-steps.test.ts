@@ -15,7 +15,10 @@ it("holds the lease while it restarts the proxies on plain hosts", async () => {
   const record = (call: string) => void calls.push(store.lease === null ? `${call} without the lease` : call);
   const runtime = createFakeRuntime({
     store,
-    stateDirectory: { acquireLease: (name, kind) => store.acquireLease(name, kind) },
+    stateDirectory: {
+      getUnmigratedFormat: () => null,
+      acquireLease: (name, kind) => store.acquireLease(name, kind),
+    },
     logs: { listFiles: async () => [] },
     control: {
       stop: async (node) => {

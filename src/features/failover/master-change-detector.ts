@@ -4,6 +4,7 @@ import { SWITCHOVER_RECORD } from "../../state/switchover-record.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { NodeId } from "../../config/topology.ts";
+import { nullIfDamaged } from "../../engine/damaged-records.ts";
 
 /**
  * Returns `{ onRequest: true }` for a failover whose old master was stopped on request. Such a failover is
@@ -75,7 +76,7 @@ export class MasterChangeDetector {
     isSameChange: (change: RecordedChange) => boolean,
     isOperationRunning: boolean,
   ): Promise<"switchover" | "open" | "unrelated"> {
-    const record = await this.store.read(SWITCHOVER_RECORD);
+    const record = await this.store.read(SWITCHOVER_RECORD).catch(nullIfDamaged);
     if (record?.from !== from) return "unrelated";
     if (record.moved !== null) return isSameChange(record.moved) ? "switchover" : "unrelated";
     return isOperationRunning && record.state === "running" && record.requestedSentinel !== null

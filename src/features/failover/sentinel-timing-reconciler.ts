@@ -22,7 +22,7 @@ import {
   type Topology,
 } from "../../config/topology.ts";
 import { shouldEndExpiredPause } from "../../cluster/lead-supervisor.ts";
-import { getActiveFailoverPause } from "../../cluster/failover-pause.ts";
+import { readActivePause } from "../../engine/observe-cluster.ts";
 import { endExpiredFailoverPause } from "../../engine/actions/pause-timing.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
 
@@ -123,11 +123,9 @@ export async function reconcileFailoverPause(
   ctx: ObservingContext,
   snapshot: Snapshot | null,
 ): Promise<FailoverPauseStatus | null> {
-  const { runtime, clock } = ctx;
-  const record = await runtime.store.read(FAILOVER_PAUSE_RECORD);
-  if (record === null) return null;
-  const activePause = getActiveFailoverPause(record, clock.now());
-  if (activePause !== null) return activePause;
+  const { runtime } = ctx;
+  const activePause = await readActivePause(ctx);
+  if (activePause !== null || (await runtime.store.read(FAILOVER_PAUSE_RECORD)) === null) return activePause;
   if (snapshot === null || !shouldEndExpiredPause(ctx.topology, snapshot)) return null;
   if ((await runtime.store.getOperation()) !== null) return null;
   try {

@@ -12,6 +12,7 @@ it("checks a forced master start under the lease, after supervisor repairs that 
   let leased = false;
   const runtime = createFakeRuntime({
     stateDirectory: {
+      getUnmigratedFormat: () => null,
       describeAddressDrift: async () => null,
       assertLogDirUsable: () => {},
       acquireLease: async () => {

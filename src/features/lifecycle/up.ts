@@ -55,6 +55,7 @@ import { promotionExecutors } from "../failover/promotion/promotion-executors.ts
 import { assertFileSystemsSupported } from "../../engine/file-system-preconditions.ts";
 import { assertStateDirPresent, recordStateLocation } from "../../state/state-location.ts";
 import { assertDefaultsUnchanged } from "../../engine/actions/changed-defaults.ts";
+import { reportVersionChange } from "./version-change.ts";
 
 export interface UpOptions {
   supervisor: boolean;
@@ -209,6 +210,7 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
     assertStateDirPresent(ctx.topology, `starting cluster ${ctx.topology.name}`);
     assertDefaultsUnchanged(ctx);
     assertNameUnchanged(ctx.topology);
+    reportVersionChange(ctx, isShown);
     await assertHostsAvailableForUp(ctx, request);
     await assertAccessUnchangedForUp(ctx); // before secrets are generated for the new settings
     const risks = await listConfigRisks(ctx);

@@ -25,7 +25,9 @@ import {
   hasChangedAddresses,
   describeSecurityDrift,
   getBackupOrigin,
+  getUnmigratedFormat,
   readStateDirMarker,
+  writeMarkerFormat,
   writeStateDirMarker,
   type StateDirMarker,
 } from "../../state/state-marker.ts";
@@ -151,6 +153,10 @@ export function createStateDirectoryBinding(
       const marker = readStateDirMarker(paths);
       return marker === null ? DEFAULTS_VERSION : (marker.defaults ?? 1);
     },
+
+    getAppliedBuild: () => readStateDirMarker(paths)?.build ?? null,
+    getUnmigratedFormat: () => getUnmigratedFormat(readStateDirMarker(paths)),
+    setUnmigratedFormat: async (format) => writeMarkerFormat(paths, format),
 
     wasStarted(): boolean {
       return readStateDirMarker(paths) !== null;

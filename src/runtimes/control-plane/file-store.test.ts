@@ -29,6 +29,7 @@ import type { SupervisableRuntime } from "../runtime.ts";
 const COUNTS: StateRecord<Record<string, number>> = {
   name: "counts",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.record(z.string(), z.number()),
 };
 const stateDir = mkdtempSync(join(tmpdir(), "vedette-store-"));

@@ -14,15 +14,16 @@ import {
 import type { OperationKind, RunningOperationStatus } from "../../cluster/snapshot.ts";
 import { tryOrNull, VedetteError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
-import type {
-  ClusterStore,
-  Lock,
-  HistoryReader,
-  Lease,
-  LeaseWaitOptions,
-  StateRecord,
-  ExclusiveTask,
-  StoredBlob,
+import {
+  DamagedRecordError,
+  type ClusterStore,
+  type Lock,
+  type HistoryReader,
+  type Lease,
+  type LeaseWaitOptions,
+  type StateRecord,
+  type ExclusiveTask,
+  type StoredBlob,
 } from "../../state/cluster-store.ts";
 import { syncToDisk } from "../../base/disk-sync.ts";
 import { LogReader } from "../shared/logs/log-reader.ts";
@@ -38,6 +39,7 @@ import {
 import { createPrivateDir, readText, replaceJson } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { getSupervisorLock } from "./supervisor/supervisor-process.ts";
+import { migrateRecord } from "../../state/migrations.ts";
 
 /**
  * How long to wait for the lock on state records, in ms. An update takes milliseconds, and the lock is freed
@@ -207,9 +209,9 @@ export function followHistoryFile(file: string): HistoryReader {
 }
 
 /**
- * Reads and validates a state record. Returns null if it is missing, or if it is invalid and not critical.
+ * Reads and validates a state record. Returns null if it is missing, or if it is damaged and can be rebuilt.
  * @param root the state directory
- * @throws {VedetteError} if a critical record (one with `StateRecord.critical`) is invalid
+ * @throws {DamagedRecordError} if any other record is damaged
  */
 export function readStateRecord<T>(root: string, record: StateRecord<T>): T | null {
   const file = getRecordFile(root, record.name);
@@ -222,20 +224,23 @@ export function readStateRecord<T>(root: string, record: StateRecord<T>): T | nu
  * @param decode returns the value in `file`, or throws if that is corrupt
  */
 export function parseStateRecord<T>(
-  { schema, critical }: StateRecord<T>,
+  { name, schema, ifDamaged }: StateRecord<T>,
   file: string,
   decode: () => unknown,
 ): T | null {
-  if (critical === undefined) return schema.safeParse(tryOrNull(decode)).data ?? null;
+  const parse = (value: unknown) => schema.safeParse(migrateRecord(name, value));
+  if (ifDamaged === "rebuild") return parse(tryOrNull(decode)).data ?? null;
   try {
-    const parsed = schema.safeParse(decode());
+    const parsed = parse(decode());
     if (parsed.success) return parsed.data;
     const [first] = parsed.error.issues; // the error's own message lists all issues as JSON
     throw new Error(`${first?.path.join(".") || "the content"} is invalid (${first?.message})`);
-  } catch (cause) {
-    throw new VedetteError(`reading ${file}, which records ${critical.description}`, {
+  } catch (error) {
+    // The message of JSON.parse quotes the file, which may hold a password.
+    const cause = error instanceof SyntaxError ? new Error("the content is not valid JSON") : error;
+    throw new DamagedRecordError(`reading ${file}, which records ${ifDamaged.description}`, {
       cause,
-      next: critical.next,
+      next: ifDamaged.next,
     });
   }
 }

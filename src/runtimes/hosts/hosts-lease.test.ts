@@ -14,7 +14,7 @@ import { listOutdatedHosts } from "./cluster-state-decision.ts";
 import { HostsLease } from "./hosts-lease.ts";
 
 const NAMES = ["a", "b", "c"];
-const FILE = "restore.json";
+const FILE = "note.json";
 
 const getFile = (hosts: InMemoryHosts, name: string, path: string) => join(hosts.getPaths(name).root, path);
 const readEverywhere = (hosts: InMemoryHosts, path = FILE) =>
@@ -252,7 +252,7 @@ describe("secrets in the cluster state", () => {
 
 it("deletes a cluster record that this host has outside the cluster state", async () => {
   const hosts = new InMemoryHosts();
-  const record = { name: "restore", scope: "cluster", schema: z.string() } as const;
+  const record = { name: "note", scope: "cluster", ifDamaged: "rebuild", schema: z.string() } as const;
   replaceFile(getFile(hosts, "a", FILE), '"stray"');
   const store = hosts.openStore("a");
   const lease = await store.acquireLease("restore", "change");

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import * as z from "zod";
 import { createRefusalError, describeError } from "../../base/errors.ts";
-import { advise, CONFIG_FILE } from "../../base/remedy.ts";
+import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { findAuxService } from "../../config/aux-services.ts";
 import { findNode, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
@@ -43,6 +43,10 @@ import { getHostNodeId } from "../../config/settings/host-settings.ts";
 const CLUSTER_ID_RECORD: StateRecord<{ id: string }> = {
   name: "cluster-id",
   scope: "cluster",
+  ifDamaged: {
+    description: "the cluster's ID",
+    next: advise`run ${vedette`up`}, which restores it from the other hosts`,
+  },
   schema: z.object({ id: z.string() }),
 };
 

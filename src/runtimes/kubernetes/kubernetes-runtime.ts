@@ -55,7 +55,7 @@ import type { Secrets } from "../interface/credentials.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import { readRecordedPositions, readDesiredState } from "../control-plane/supervisor/supervisor-records.ts";
 import { readSecrets } from "../control-plane/secrets/cluster-secrets.ts";
-import { writeStateDirMarker } from "../../state/state-marker.ts";
+import { writeMarkerFormat, writeStateDirMarker } from "../../state/state-marker.ts";
 import { KubernetesApi } from "./kubernetes-api.ts";
 import { KubernetesClusterStore } from "./kubernetes-store.ts";
 import { createPodBinaryProvider } from "./pod-binaries.ts";
@@ -183,6 +183,11 @@ function createPodStateDirectory(cluster: PodCluster): StateDirectoryBinding {
     async bind(): Promise<void> {
       const hosts = [readRecordedNodeAddresses(paths)[0]?.host ?? "", topology.redis.nodes[0].host];
       writeStateDirMarker(topology, paths, hosts.every(isIpAddress) && hosts[0] !== hosts[1]);
+      await store.persistFile(paths.marker);
+    },
+
+    async setUnmigratedFormat(format: number | null): Promise<void> {
+      writeMarkerFormat(paths, format);
       await store.persistFile(paths.marker);
     },
   };

@@ -17,7 +17,8 @@ import type { Topology } from "../../config/topology.ts";
 import type { Lease, LeaseWaitOptions, StateRecord } from "../../state/cluster-store.ts";
 import { FileClusterStore } from "../control-plane/file-store.ts";
 import { readText, replaceFile } from "../../state/state-files.ts";
-import { assertStateFormatSupported } from "../../state/state-marker.ts";
+import { assertMarkerFormatSupported } from "../../state/state-format.ts";
+import { readStateDirMarker } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { nullOnHttpStatus, type KubernetesApi } from "./kubernetes-api.ts";
 import { SupervisorPodLease, LEASE_TAKEOVER_TIMEOUT_MS } from "./pod-lease.ts";
@@ -61,7 +62,7 @@ export class KubernetesClusterStore extends FileClusterStore {
   }
 
   /**
-   * Acquires the Kubernetes Lease for this pod and restores the state records if the volume is new. The
+   * Acquires the Kubernetes Lease for this pod and restores the state records if the volume has no intact marker. The
    * supervisor must call it before anything else, and must keep renewing the returned Lease.
    */
   async takeOver(report: (line: string) => void): Promise<SupervisorPodLease> {
@@ -75,7 +76,7 @@ export class KubernetesClusterStore extends FileClusterStore {
       method: "APPLY",
       body,
     })) as ConfigMap;
-    if (!existsSync(this.paths.marker)) this.restoreFiles(data);
+    if (readStateDirMarker(this.paths) === null) this.restoreFiles(data);
     const deletions = Object.fromEntries(Object.keys(data).map((key) => [key, null]));
     await this.patchConfigMap({ ...deletions, ...this.readEntries(this.listMirroredFiles()) });
     return this.podLease;
@@ -168,11 +169,7 @@ export class KubernetesClusterStore extends FileClusterStore {
       return name === undefined ? [] : [{ file: join(this.paths.root, dir, name), text }];
     });
     const isMarker = ({ file }: { file: string }) => Number(file === this.paths.marker);
-    assertStateFormatSupported(
-      this.topology,
-      this.paths,
-      tryParseJson(records.find(isMarker)?.text ?? "null"),
-    );
+    assertMarkerFormatSupported(this.paths.marker, tryParseJson(records.find(isMarker)?.text ?? "null"));
     for (const { file, text } of records.toSorted((a, b) => isMarker(a) - isMarker(b)))
       replaceFile(file, text);
   }

@@ -66,7 +66,7 @@ export function chooseCopyName(used: readonly string[], now: number): string {
 }
 
 /** Returns true if a rollback that begins in this phase replaces data that clients may have written to. */
-export function mayHaveNewWrites({ phase, rolledBackData = [] }: RestoreRecord): boolean {
+export function mayHaveNewWrites({ phase, rolledBackData }: RestoreRecord): boolean {
   return ["start", "done", "rollback-start"].includes(phase) || rolledBackData.length > 0;
 }
 
@@ -77,7 +77,7 @@ export function mayHaveNewWrites({ phase, rolledBackData = [] }: RestoreRecord):
  * @param now Unix time in ms
  */
 export function planRolledBackData(
-  { phase, stamp, rolledBackData = [] }: RestoreRecord,
+  { phase, stamp, rolledBackData }: RestoreRecord,
   observed: Pick<RolledBackData, "master" | "currentNodes" | "dataPaths">,
   now: number,
 ): RolledBackData[] {

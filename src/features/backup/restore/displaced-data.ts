@@ -69,7 +69,7 @@ export async function keepDisplacedData(
 /** Lists the set-aside data sets, the latest first. */
 async function readDisplacedData(
   { topology, runtime }: Context,
-  { stamp, oldDataPaths, previousData, previousMaster, rolledBackData = [] }: RestoreRecord,
+  { stamp, oldDataPaths, previousData, previousMaster, rolledBackData }: RestoreRecord,
   nodes: readonly NodeId[],
 ): Promise<DisplacedData[]> {
   const readNodes = (

@@ -337,7 +337,7 @@ export async function deletePreRestoreData(ctx: Context, record: RestoreRecord):
 
 async function deleteRolledBackData(
   { runtime, topology }: Context,
-  { rolledBackData = [] }: RestoreRecord,
+  { rolledBackData }: RestoreRecord,
 ): Promise<void> {
   for (const { stamp } of rolledBackData)
     for (const { id } of topology.redis.nodes) await runtime.data.deleteAside(id, stamp);

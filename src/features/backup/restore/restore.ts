@@ -138,6 +138,7 @@ export async function planRestore(
     stamp: ctx.clock.now(),
     oldDataPaths: await readCurrentDataPaths(ctx),
     previousData: null,
+    rolledBackData: [],
     master: node.id,
     ...getPreviousMasterAndEpoch(ctx, snapshot, records),
     keys: source.keys,

@@ -23,6 +23,7 @@ import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../../../state/switcho
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import { restoreChangedSettings, restoreLeftoverSettings } from "./restore-settings.ts";
 import { evaluateSwitchover, isSwitchoverRecent, listRestorableLeftovers } from "./switchover-decision.ts";
+import { nullIfDamaged } from "../../../engine/damaged-records.ts";
 
 /** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
@@ -76,7 +77,7 @@ export async function concludeAbandonedSwitchover(
   ctx: ObservingContext,
   snapshot: Snapshot,
 ): Promise<string | null> {
-  const abandoned = await ctx.runtime.store.read(SWITCHOVER_RECORD);
+  const abandoned = await ctx.runtime.store.read(SWITCHOVER_RECORD).catch(nullIfDamaged); // a finding reports that
   if (abandoned !== null && listRestorableLeftovers(abandoned, snapshot).length > 0)
     return withLease(ctx, "switchover recovery", getRecoveryLeaseKind(ctx.topology), async () => {
       await restoreLeftoverSettings(ctx);

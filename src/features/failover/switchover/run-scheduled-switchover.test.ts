@@ -38,7 +38,11 @@ function setUp(overrides: Partial<SwitchoverSchedule> = {}) {
   };
   const now = () => SCHEDULED_TIME + state.lateMs;
   const ctx = {
-    ...createContext(topology, createFakeRuntime({ store, stateDirectory: { acquireLease } }), NO_SECRETS),
+    ...createContext(
+      topology,
+      createFakeRuntime({ store, stateDirectory: { getUnmigratedFormat: () => null, acquireLease } }),
+      NO_SECRETS,
+    ),
     clock: { now, monotonic: now, sleep: async () => {} },
   };
   const read = () => store.read(SWITCHOVER_SCHEDULE_RECORD);

@@ -6,6 +6,7 @@ import { getLockHolder } from "../../../state/file-locks.ts";
 import { readJson, replaceJson } from "../../../state/state-files.ts";
 import type { StatePaths } from "../../../state/state-paths.ts";
 import type { ReplicationPositions } from "../../interface/node-records.ts";
+import { DESIRED_STATE_RECORD } from "../../../state/state-records.ts";
 
 /** The key under which the supervisor records its own problems. */
 export const SUPERVISOR_OWN_PROBLEMS_KEY = "supervisor";
@@ -66,11 +67,8 @@ export function updateDesiredState(
   replaceJson(paths.desiredState, { ...readStoredDesiredState(paths), ...Object.fromEntries(entries) });
 }
 
-/** The stored desired state. A number is a lease token: the node stays down while that lease is held. */
-const desiredStateSchema = z.record(z.string(), z.union([z.boolean(), z.number()]));
-
-function readStoredDesiredState(paths: StatePaths): z.infer<typeof desiredStateSchema> {
-  return desiredStateSchema.safeParse(readJson(paths.desiredState) ?? {}).data ?? {};
+function readStoredDesiredState(paths: StatePaths): Record<NodeId, boolean | number> {
+  return DESIRED_STATE_RECORD.schema.safeParse(readJson(paths.desiredState) ?? {}).data ?? {};
 }
 
 /** Reads the supervisor's restart state. Returns an empty object if the file is missing or invalid. */

@@ -9,15 +9,26 @@ import type { ClusterStore, StateRecord } from "../../../state/cluster-store.ts"
 import { HostUnreachableError } from "../agent-transport.ts";
 import { DELETION_RETENTION_MS } from "./copy-decision.ts";
 
-const NOTE: StateRecord<string> = { name: "run/note", scope: "host", schema: z.string() };
+const NOTE: StateRecord<string> = {
+  name: "run/note",
+  scope: "host",
+  ifDamaged: "rebuild",
+  schema: z.string(),
+};
 const ENTRY: StateRecord<string> = { ...NOTE, name: "lost-writes/1" };
 const LIST: StateRecord<string[]> = {
   name: "list",
   scope: "host",
+  ifDamaged: "rebuild",
   schema: z.array(z.string()),
   merge: (preferred, other) => [...new Set([...preferred, ...other])].toSorted(),
 };
-const PAUSE: StateRecord<string> = { name: "run/pause", scope: "cluster", schema: z.string() };
+const PAUSE: StateRecord<string> = {
+  name: "run/pause",
+  scope: "cluster",
+  ifDamaged: "rebuild",
+  schema: z.string(),
+};
 
 /** Reads a record on each host in turn, as a new process. */
 async function readOn<T>(hosts: InMemoryHosts, record: StateRecord<T>, names = "abc") {
@@ -163,7 +174,7 @@ describe("host records", () => {
 
   it("report a corrupt critical record, unless a peer has an intact copy", async () => {
     const hosts = new InMemoryHosts();
-    const critical = { ...ENTRY, critical: { description: "an entry", next: "delete it" } };
+    const critical = { ...ENTRY, ifDamaged: { description: "an entry", next: "delete it" } };
     await updateOn(hosts, "a", critical, "one");
     await readOn(hosts, critical);
     writeFileSync(join(hosts.getPaths("a").root, "records", "lost-writes+1.json"), "{");

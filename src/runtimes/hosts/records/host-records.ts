@@ -23,7 +23,7 @@ export function readHostRecord<T>(topology: Topology, record: StateRecord<T>): T
   const copies = readRecordCopies(files);
   const [file] = files;
   if (file === undefined) return null;
-  // Every copy is corrupt. This throws if the record is critical.
+  // Every copy is corrupt. This throws unless the record can be rebuilt.
   if (copies.length === 0) return parseStateRecord(record, file, () => undefined);
   const values = listCurrentValues(copies).flatMap((value) => {
     const parsed = parseStateRecord(record, file, () => value);

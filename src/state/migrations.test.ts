@@ -1,0 +1,18 @@
+import { expect, it } from "vitest";
+import { migrateRecord, MIGRATIONS } from "./migrations.ts";
+import { FIRST_RELEASED_FORMAT, STATE_FORMAT_VERSION } from "./state-format.ts";
+
+it("has one migration for each format since the first release, in order", () => {
+  expect(MIGRATIONS.map(({ format }) => format)).toEqual(
+    Array.from(
+      { length: STATE_FORMAT_VERSION - FIRST_RELEASED_FORMAT },
+      (_, i) => FIRST_RELEASED_FORMAT + 1 + i,
+    ),
+  );
+});
+
+it("converts a restore of format 2, and leaves a converted one as it is", () => {
+  expect(migrateRecord("restore", { phase: "done" })).toEqual({ phase: "done", rolledBackData: [] });
+  const converted = { phase: "rollback", rolledBackData: [{ stamp: 1 }] };
+  expect(migrateRecord("restore", converted)).toEqual(converted);
+});
