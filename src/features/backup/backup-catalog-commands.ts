@@ -153,6 +153,7 @@ export async function runBackupPruneCommand(invocation: Invocation): Promise<num
   );
   if (options.json !== true)
     io.out(renderRetentionTable(decisions, store.location, ctx.clock.now(), io.colors, unreadable));
+  else for (const { id, reason } of unreadable) io.log(`${id} is kept, because it is unreadable: ${reason}`);
   const request = { store, owner, decisions };
   if (options.apply === true)
     return runOperationInCli(invocation, ctx, pruneBackupsOperation, request, {

@@ -1,6 +1,6 @@
 import type { BackupDiagnostics, BackupDiagnosticsEntry } from "../../cluster/diagnostic-data.ts";
 import { describeError } from "../../base/errors.ts";
-import { readBackupCatalog, isFutureBackup } from "./catalog/backup-catalog.ts";
+import { findLaterBackupInNewerFormat, readBackupCatalog, isFutureBackup } from "./catalog/backup-catalog.ts";
 import { loadBackupOwnerIdentity } from "./catalog/backup-ownership.ts";
 import { hasPassedVerification, type BackupManifest } from "./backup-manifest.ts";
 import { getLongestScheduleInterval } from "./scheduled-backup.ts";
@@ -9,16 +9,19 @@ import type { Context } from "../../engine/context.ts";
 
 /**
  * Finds the newest backup and the newest good backup in the configured backup store. Returns the error
- * message if the store cannot be read.
+ * message if the store cannot be read, or if the newest backup has a newer format.
  */
 export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiagnostics> {
   const { topology, clock } = ctx;
   try {
     const store = await openBackupStore(ctx, null, topology.baseDir);
     const owner = await loadBackupOwnerIdentity(ctx);
-    const { backups: all } = await readBackupCatalog(store, owner);
+    const catalog = await readBackupCatalog(store, owner);
+    const all = catalog.backups;
     const backups = all.filter((each) => !isFutureBackup(owner, each));
     const good = backups.find((each) => hasPassedVerification(each));
+    const inNewerFormat = findLaterBackupInNewerFormat(catalog, good);
+    if (inNewerFormat !== undefined) return { error: inNewerFormat.reason };
     return {
       newest: toBackupStatus(backups[0]),
       newestVerified: toBackupStatus(good),

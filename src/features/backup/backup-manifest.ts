@@ -160,12 +160,16 @@ export function parseBackupManifest(text: string): BackupManifest {
   return parseVersionedManifest(backupManifestSchema, MANIFEST_SCHEMA_VERSION, text);
 }
 
+/** A manifest has a format that only a later version of Vedette can read. */
+export class NewerManifestError extends Error {}
+
 /**
  * Parses and validates a manifest from a store that others may write to.
  *
  * @param supportedVersion the supported schema version; it increases when older versions of Vedette can no
- *   longer read the format
- * @throws Error with a user-facing reason if the manifest is invalid or has a newer schema version
+ *   longer read the format. A store can be immutable, so `validator` must still accept every released format.
+ * @throws NewerManifestError if the manifest has a newer schema version
+ * @throws Error with a user-facing reason if the manifest is invalid
  */
 export function parseVersionedManifest<T>(
   validator: z.ZodType<T>,
@@ -175,8 +179,8 @@ export function parseVersionedManifest<T>(
   const json = tryOrNull((): unknown => JSON.parse(text)); // null if the file is truncated or corrupt
   const version: unknown = typeof json === "object" && json !== null ? Reflect.get(json, "schema") : null;
   if (typeof version === "number" && version > supportedVersion)
-    throw new Error(
-      `the manifest was written by a newer Vedette version (schema ${version}; this version supports ${supportedVersion})`,
+    throw new NewerManifestError(
+      `the manifest has schema ${version} and needs a newer version of Vedette (this version reads up to schema ${supportedVersion})`,
     );
   const { data, error } = validator.safeParse(json);
   if (error === undefined) return data;

@@ -72,6 +72,14 @@ it("writes a heartbeat only once the cluster has a backup in the store", async (
   expect(readFileSync(join(dir, "cluster-own.heartbeat"), "utf8")).toBe("1970-01-01T00:03:00.000Z");
 });
 
+it("does not report a backup in a newer format as missing", async () => {
+  const { dir, backUp, writeBackup, check } = setUp();
+  await backUp("dump-1");
+  renameSync(join(dir, writeBackup("dump-1").file), join(dir, "dump-1.tar.zst"));
+  writeFileSync(join(dir, "dump-1.json"), '{ "schema": 3 }');
+  expect(await check()).toEqual([]);
+});
+
 it("reports nothing for its own deletions, or for another cluster's", async () => {
   const { dir, writeBackup, backUp, prune, check } = setUp();
   for (const id of ["dump-1", "dump-2"]) await backUp(id);

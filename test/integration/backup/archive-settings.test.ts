@@ -60,6 +60,42 @@ async function createCluster(keys: object = {}) {
   };
 }
 
+it("leaves a backup and a chain in a newer format unchanged, and names them", async () => {
+  const { cluster, run, archive, write, readAt } = await createCluster();
+  const { dir } = cluster.topology.backup;
+  const time = await write("first");
+  await archive();
+  await run("backup");
+  const { id } = JSON.parse(await run("backup", "--json"));
+  const chain = readdirSync(dir).find((name) => /^chain-.*\.json$/.test(name))!;
+  for (const name of [`${id}.json`, chain]) {
+    const manifest = JSON.parse(readFileSync(join(dir, name), "utf8"));
+    writeFileSync(join(dir, name), JSON.stringify({ ...manifest, schema: 99 }));
+  }
+  const names = readdirSync(dir);
+  const readFiles = () => names.map((name) => readFileSync(join(dir, name), "base64"));
+  const expectNamed = async (file: string, code: number, ...args: string[]) => {
+    const { out, err, ...result } = await runVedetteAsync(cluster.dir, ...args);
+    expect(out + err).toContain(file);
+    expect(out + err).toContain("needs a newer version of Vedette");
+    expect(out + err).not.toMatch(/corrupted|do not belong|no AOF archive/);
+    expect(result.code, out + err).toBe(code);
+  };
+  await expectNamed(`${id}.json`, 1, "backup", "verify", "--all");
+  const before = readFiles();
+
+  await expectNamed(chain, 0, "backup", "list");
+  await expectNamed(`${id}.json`, 1, "restore", "latest", "--yes");
+  await expectNamed(`${id}.json`, 1, "backup", "delete", id, "--yes");
+  await expectNamed(`${id}.json`, 0, "backup", "prune", "--apply", "--yes", "--json");
+  await expectNamed(chain, 1, "restore", "--to-time", time, "--yes");
+  await expectNamed(chain, 0, "backup", "archive");
+  const later = await write("second");
+  await archive();
+  expect(await readAt(later)).toBe("second");
+  expect(readFiles()).toEqual(before);
+});
+
 it("follows each change of the recipients or the compression, without a gap", async () => {
   const { run, archive, configure, write, readAt, listDataFiles, createKey } = await createCluster();
   const stages = [

@@ -72,7 +72,7 @@ describe("archive chains", () => {
     expect(parseArchiveChainManifest(JSON.stringify(createChain()))).toEqual(createChain());
     for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...createChain(), schema: 2 })])
       expect(() => parseArchiveChainManifest(text)).toThrow(
-        /the manifest is corrupted|the manifest was written by a newer Vedette/,
+        /the manifest is corrupted|needs a newer version of Vedette/,
       );
   });
 

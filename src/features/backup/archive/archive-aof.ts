@@ -396,7 +396,9 @@ async function readActiveChain(job: AofArchiveRunContext, id: string): Promise<A
     return toOwnChain(job, await readAofChainManifest(job.store, id));
   } catch (error) {
     if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
-    job.ctx.report(`cannot extend the archive chain ${id} because it is unreadable: ${describeError(error)}`);
+    job.ctx.report(
+      `cannot extend the archive chain in ${id}.json, which stays unchanged: ${describeError(error)}`,
+    );
     return null;
   }
 }

@@ -73,7 +73,7 @@ describe("backup catalog", () => {
     expect(await readBackupCatalog(store, createOwner())).toEqual({
       backups: [newer, older],
       others: [other],
-      unreadable: [{ id: "dump-8", reason: "the manifest is corrupted" }],
+      unreadable: [{ id: "dump-8", reason: "dump-8.json: the manifest is corrupted", isNewerFormat: false }],
       orphanedFiles: ["dump-9.rdb", "dump-copy.json"],
       hidden: new Set(),
     });
@@ -166,7 +166,6 @@ describe("backup catalog", () => {
 
   it("reports unreadable backups with the reason and still lists the others", async () => {
     await storeBackups(createOwnBackup("dump-1"), createOwnBackup("dump-2"), createOwnBackup("dump-3"));
-    await store.replace("dump-4.json", JSON.stringify({ ...createOwnBackup("dump-4"), schema: 3 }));
     const reason = "S3 says InvalidObjectState";
     const read = (name: string) =>
       name === "dump-3.json"
@@ -176,13 +175,7 @@ describe("backup catalog", () => {
     const { backups, unreadable, orphanedFiles } = await readBackupCatalog(archived, createOwner());
     expect(backups.map(({ id }) => id)).toEqual(["dump-2", "dump-1"]);
     expect([unreadable, orphanedFiles]).toEqual([
-      [
-        {
-          id: "dump-4",
-          reason: "the manifest was written by a newer Vedette version (schema 3; this version supports 2)",
-        },
-        { id: "dump-3", reason },
-      ],
+      [{ id: "dump-3", reason: `dump-3.json: ${reason}`, isNewerFormat: false }],
       [],
     ]);
     expect((await findBackup({ store: archived, owner: createOwner() }, "latest", "restoring")).id).toBe(
@@ -190,7 +183,7 @@ describe("backup catalog", () => {
     );
     await expect(
       findBackup({ store: archived, owner: createOwner() }, "dump-3", "restoring"),
-    ).rejects.toThrow(/dump-3 in .* is unreadable: S3 says/);
+    ).rejects.toThrow(/dump-3 in .* is unreadable: dump-3.json: S3 says/);
     const unreachable = Object.assign(Object.create(store) as DirectoryBackupStore, {
       read: () =>
         Promise.reject(
@@ -198,6 +191,26 @@ describe("backup catalog", () => {
         ),
     });
     await expect(readBackupCatalog(unreachable, createOwner())).rejects.toThrow("reading");
+  });
+
+  it("refuses `latest` until a readable backup follows the one in a newer format", async () => {
+    const repository = { store, owner: createOwner() };
+    const refusal = {
+      code: "REFUSED",
+      message: expect.stringMatching(/dump-2\.json: the manifest has schema 3 and needs a newer version/),
+      next: expect.stringContaining("upgrade Vedette"),
+    };
+    await store.replace("dump-2.json", '{ "schema": 3 }');
+    await expect(resolveLatestBackup(repository)).rejects.toMatchObject(refusal);
+    await storeBackups(createOwnBackup("dump-1"));
+    await expect(resolveLatestBackup(repository)).rejects.toMatchObject(refusal);
+    expect((await findBackup(repository, "dump-1", "restoring")).id).toBe("dump-1");
+    await storeBackups(createOwnBackup("dump-3"));
+    expect(await resolveLatestBackup(repository)).toMatchObject({
+      id: "dump-3",
+      notices: [expect.stringContaining("was skipped: dump-2.json")],
+    });
+    await expect(findBackup(repository, "dump-2", "restoring")).rejects.toMatchObject(refusal);
   });
 
   it("advises naming the newest backup by ID if none has passed verification", async () => {

@@ -1,4 +1,4 @@
-import { VedetteError } from "../../../base/errors.ts";
+import { createRefusalError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette, type Advice } from "../../../base/remedy.ts";
 import {
   getBackupOwnershipFields,
@@ -131,7 +131,8 @@ export async function findBackup(
  * Selects a backup of any cluster by its ID, or this cluster's newest verified backup for `latest`. `latest`
  * is a hidden backup only if no verified one is visible.
  *
- * @throws VedetteError if there is no such backup; the message describes the available ones
+ * @throws VedetteError if there is no such backup; the message describes the available ones. Also if the backup has a
+ *   newer format, or if the latest one may have.
  */
 export function selectBackup(
   repository: BackupRepository,
@@ -148,17 +149,36 @@ export function selectBackup(
     id === "latest"
       ? (verifiedBackups.find((backup) => !hidden.has(backup.id)) ?? verifiedBackups[0])
       : [...backups, ...others].find((backup) => backup.id === id);
+  const unreadableMatch =
+    id === "latest"
+      ? findLaterBackupInNewerFormat(catalog, found)
+      : unreadable.find((entry) => entry.id === id);
+  if (unreadableMatch?.isNewerFormat === true)
+    throw createRefusalError(
+      `${action}: cannot read ${unreadableMatch.id} in ${store.location}: ${unreadableMatch.reason}`,
+      advise`upgrade Vedette to the version that wrote it, or pass the ID of another backup from ${vedette`backup list`}`,
+    );
   if (found !== undefined) return found;
-  const unreadableMatch = unreadable.find((entry) => entry.id === id);
   if (unreadableMatch !== undefined)
     throw new VedetteError(`${action}: ${id} in ${store.location} is unreadable: ${unreadableMatch.reason}`, {
-      next: advise`run ${vedette`backup list`} to choose another backup`,
+      next: advise`run ${vedette`backup list`} to choose another backup; if only the manifest is damaged, pass the path of the backup's data file to ${vedette`restore`}`,
     });
   const what = id === "latest" ? "no verified backup" : `no backup named ${id}`;
   const { detail, next } = describeAlternatives(owner, catalog);
   throw new VedetteError(`${action}: ${store.location} has ${what} for cluster ${owner.cluster}${detail}`, {
     next,
   });
+}
+
+/**
+ * Returns the last backup in a newer format, unless `backup` was created after it. Only the time in its ID is known, so
+ * it may belong to another cluster.
+ */
+export function findLaterBackupInNewerFormat(
+  { unreadable }: BackupCatalog,
+  backup: BackupManifest | undefined,
+): UnreadableManifest | undefined {
+  return unreadable.find(({ id, isNewerFormat }) => isNewerFormat && id > (backup?.id ?? ""));
 }
 
 /**
@@ -236,7 +256,7 @@ function describeAlternatives(
     };
   if (unreadable[0] === undefined) return { detail: "", next: advise`run ${vedette`backup`} to create one` };
   return {
-    detail: `; ${unreadable.length} cannot be read, including ${unreadable[0].id}: ${unreadable[0].reason}`,
+    detail: `; ${unreadable.length} cannot be read, including ${unreadable[0].reason}`,
     next: advise`run ${vedette`backup list`} to see why each backup is unreadable`,
   };
 }

@@ -19,7 +19,8 @@ export function selectInventory(recorded: BackupInventory | null, key: Inventory
 /** Returns the IDs of the backups that have both a manifest and a data file among these file names. */
 export function listStoredBackupIds(names: readonly string[]): Set<string> {
   const all = new Set(names);
-  const ids = names.flatMap((name) => /^dump-[\w-]+(?=\.rdb)/.exec(name) ?? []);
+  // A newer format may give its data file another extension.
+  const ids = names.flatMap((name) => /^dump-[\w-]+(?=\.(?!json))/.exec(name) ?? []);
   return new Set(ids.filter((id) => all.has(`${id}.json`)));
 }
 

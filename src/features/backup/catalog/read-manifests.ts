@@ -1,4 +1,5 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
+import { NewerManifestError } from "../backup-manifest.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import type { BackupStore, BackupStoreFile } from "../store/backup-store.ts";
 
@@ -9,7 +10,10 @@ const READ_CONCURRENCY = 8;
 export interface UnreadableManifest {
   /** The ID of the backup or chain. */
   id: string;
+  /** Starts with the name of the file. */
   reason: string;
+  /** True if a later version of Vedette wrote it. It is then not damaged. */
+  isNewerFormat: boolean;
 }
 
 export interface ManifestReadResult<T> {
@@ -51,7 +55,11 @@ export async function readManifests<T extends { id: string }>(
         if (manifest.id === id) result.found.push(manifest);
       } catch (error) {
         if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
-        result.unreadable.push({ id, reason: extractReason(error, store.location) });
+        result.unreadable.push({
+          id,
+          reason: `${id}.json: ${extractReason(error, store.location)}`,
+          isNewerFormat: error instanceof NewerManifestError,
+        });
       }
     };
     await Promise.all(ids.slice(i, i + READ_CONCURRENCY).map(readOne));

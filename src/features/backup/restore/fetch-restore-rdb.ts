@@ -2,7 +2,8 @@ import { createReadStream } from "node:fs";
 import { stat, cp, lstat, readdir, realpath } from "node:fs/promises";
 import { join, dirname, basename, resolve } from "node:path";
 import { writeStreamToFile } from "../../../base/stream-to-file.ts";
-import { VedetteError, describeError } from "../../../base/errors.ts";
+import { createRefusalError, VedetteError, describeError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { queryInfo } from "../../../redis/connection.ts";
 import { getStatsInfo } from "../../../redis/info.ts";
@@ -93,13 +94,24 @@ async function fetchFromArchive(request: RestoreSourceRequest, time: number): Pr
   const chains = selectRestoreCandidates(owner, catalog.own, catalog.others);
   const covering = selectChainsForTime(owner, chains, time);
   const next = adviseOnArchiveTime(owner, { restorable: chains, others: catalog.others }, time);
+  // The time range and the owner of such a chain are unknown.
+  const inNewerFormat = catalog.unreadable.find(({ isNewerFormat }) => isNewerFormat);
+  if (inNewerFormat !== undefined) {
+    const problem = `a chain in ${store.location} that may cover the requested time cannot be read: ${inNewerFormat.reason}`;
+    if (covering.length === 0)
+      throw createRefusalError(
+        `${action}: ${problem}`,
+        advise`upgrade Vedette to the version that wrote it, or choose a time or a backup from ${vedette`backup list`}`,
+      );
+    request.ctx.report(`warning: ${problem}; using another chain that covers it`, { level: "warn" });
+  }
   if (covering.length === 0) {
     const problem =
       chains.length === 0
         ? `${store.location} has no AOF archive of this cluster`
         : `the archive in ${store.location} does not cover the requested time`;
     const [unreadable] = catalog.unreadable;
-    const detail = unreadable === undefined ? "" : `; ${unreadable.id} cannot be read: ${unreadable.reason}`;
+    const detail = unreadable === undefined ? "" : `; a chain cannot be read: ${unreadable.reason}`;
     throw new VedetteError(`${action}: ${problem}${detail}`, { next });
   }
   const warning = findOverlappingImportWarning(owner, chains, time);

@@ -51,6 +51,8 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
       !isFutureBackup(owner, each),
   );
   const undecryptable = unreadable.find(({ id }) => id > newest.id);
+  // IDs are in the local time of a host, so a lower ID does not prove that a backup is older.
+  const inNewerFormat = unreadable.find(({ isNewerFormat }) => isNewerFormat);
   const futureDated = backups.find((each) => isFutureBackup(owner, each));
   const unverified = backups.find(
     (each) => each.time > newest.time && !hasPassedVerification(each) && !isFutureBackup(owner, each),
@@ -74,6 +76,8 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
       `no verified backup is visible; using ${newest.id}, which is hidden by an S3 delete marker`,
     undecryptable &&
       `${undecryptable.id} is newer than ${newest.id}, but is unreadable: ${undecryptable.reason}`,
+    inNewerFormat &&
+      `${inNewerFormat.id} seems older than ${newest.id}, and was skipped: ${inNewerFormat.reason}`,
     unverified &&
       `${unverified.id} is newer than ${newest.id}, but has not passed verification; run ${formatAdvice(vedette`restore ${unverified.id}`)} to verify it again and restore it`,
     futureDated &&
