@@ -123,7 +123,7 @@ print_cluster() {
   local file pid
   # An empty configuration is a damaged one, not a sign of a new host.
   [ ! -f "/etc/vedette/$1/vedette.yaml" ] || echo "content vedette.yaml $(base64 -w0 "/etc/vedette/$1/vedette.yaml")"
-  for file in this-host agent.key environment revision.json; do
+  for file in this-host agent.key environment revision.json build.json; do
     [ ! -s "/etc/vedette/$1/$file" ] || echo "content $file $(base64 -w0 "/etc/vedette/$1/$file")"
   done
   for file in "/etc/vedette/$1"/* "/etc/vedette/$1"/files/* "$unit_dir"/vedette*@"$1".service "$unit_dir/vedette@$1.target" \

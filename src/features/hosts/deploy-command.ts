@@ -58,6 +58,7 @@ import { findPreviousDeployment, revertDeployment } from "./revert-deployment.ts
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { listAutomaticRebootWarnings } from "../../cluster/automatic-reboots.ts";
 import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/additional-passwords.ts";
+import { checkDowngrade } from "./deployed-build.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
 export interface DeployingCommand {
@@ -86,7 +87,8 @@ export async function runDeployingCommand(
     return showPlan(invocation, await requirePreflight(invocation, connected, problems, command), command);
   return withProvisioningLock(topology.name, connected, report, async (assertLocked) => {
     const preflight = await requirePreflight(invocation, connected, [], command);
-    // This comes first, because the other refusals would explain how to apply an outdated file.
+    if (!(await confirmDowngrade(invocation, preflight))) return 1;
+    // This comes next, because the other refusals would explain how to apply an outdated file.
     const comparison = compareWithRevision(preflight, selectsBinaries(invocation));
     describeComparison(comparison).forEach(report);
     if (!(await confirmUndoneChanges(invocation, preflight, comparison))) return 1;
@@ -279,6 +281,17 @@ export async function confirmS3Credentials(
   return confirmAction(io, options.yes === true, question, topology.name);
 }
 
+async function confirmDowngrade(
+  { io, options, topology }: WorkstationInvocation,
+  { hosts }: Preflight,
+): Promise<boolean> {
+  const downgrade = checkDowngrade(hosts);
+  const question = downgrade === null ? null : createImpactConfirmationPrompt([downgrade], "Continue?");
+  if (question === null) return true;
+  if (options.yes === true) io.log(`warning: ${downgrade}`);
+  return confirmAction(io, options.yes === true, question, topology.name);
+}
+
 function confirmFullRestart(
   { io, options, topology }: WorkstationInvocation,
   preflight: Preflight,
@@ -294,6 +307,7 @@ async function showPlan(
   command: DeployingCommand,
 ): Promise<number> {
   const { io, options, topology } = invocation;
+  const downgrade = checkDowngrade(preflight.hosts);
   const comparison = compareWithRevision(preflight, selectsBinaries(invocation));
   const undone = describeUndoneChanges(preflight, comparison);
   const undoneLines = undone === null ? [] : [`warning: ${undone.text}`, formatAdvice(undone.next)];
@@ -316,6 +330,7 @@ async function showPlan(
   const s3Warning = getS3CredentialsWarning(preflight.deployment, preflight.hosts);
   const risks = (await listDeploymentRisks(preflight)).map(({ text }) => text);
   const costs = [
+    downgrade,
     ...removalCosts,
     ...listRedundancyWarnings(preflight),
     s3Warning,

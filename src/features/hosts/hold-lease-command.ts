@@ -4,6 +4,7 @@ import { createCliContext } from "../../terminal/open-context.ts";
 import { HEARTBEAT_TIMEOUT_S } from "./ssh-session.ts";
 import { loadTopologyFromOptions } from "../../terminal/select-topology.ts";
 import { classifyError } from "../../base/errors.ts";
+import { assertWorkstationReadsState } from "./deployed-build.ts";
 
 /**
  * Implements the hidden command `hold-lease`, which a workstation runs on a host: holds the operation lease until
@@ -11,6 +12,7 @@ import { classifyError } from "../../base/errors.ts";
  * lease. Fails if another operation holds it.
  */
 export async function runHoldLeaseCommand({ io, options }: Invocation): Promise<number> {
+  assertWorkstationReadsState(process.env);
   const { runtime } = createCliContext(io, options, loadTopologyFromOptions(options).topology, NO_SECRETS);
   const lease = await runtime.store.acquireLease("provisioning", "change").catch((error: unknown) => {
     if (classifyError(error) === "LEASE_HELD") throw error;

@@ -6,6 +6,8 @@ import { buildLauncherCommand } from "./launcher-command.ts";
 import { findDeployedRevision } from "./deployment-revision.ts";
 import type { ConnectedHost } from "./host-inspection.ts";
 import { HEARTBEAT_TIMEOUT_S, type HeldCommand, type SshSession } from "./ssh-session.ts";
+import { STATE_FORMAT_VERSION } from "../../state/state-format.ts";
+import { FORMAT_VARIABLE } from "./deployed-build.ts";
 
 /** How long to wait for another workstation, in seconds. The lock of a lost connection expires within this time. */
 const LOCK_WAIT_S = HEARTBEAT_TIMEOUT_S + 15;
@@ -97,6 +99,8 @@ export async function withClusterLease<T>(
       continue;
     const exclusions = names.filter((name) => !isAvailable(name)).flatMap((name) => ["--exclude-host", name]);
     const lease = session.hold("locking the cluster", [
+      "env",
+      `${FORMAT_VARIABLE}=${STATE_FORMAT_VERSION}`,
       ...buildLauncherCommand(cluster),
       "hold-lease",
       ...exclusions,

@@ -22,6 +22,7 @@ import {
 } from "../../render/systemd/host-units.ts";
 import { listCompetingUnits } from "./distribution-units.ts";
 import type { HostFacts } from "./host-facts.ts";
+import { BUILD_FILE, BUILD_FILE_CONTENT } from "./deployed-build.ts";
 
 /** Everything that all hosts of a cluster get. Contains secrets. */
 export interface Deployment {
@@ -80,6 +81,7 @@ export function renderHostFiles(
     ...listHostPorts(topology, hostName).map(({ port }) => `port ${port}\n`),
   ];
   const configFiles = [
+    createConfigFile(BUILD_FILE, BUILD_FILE_CONTENT),
     createConfigFile(AGENT_KEY_FILE, agentKey),
     createConfigFile(LOCAL_HOST_FILE, `${hostName}\n`),
     createConfigFile("resources", resources.join("")),

@@ -17,12 +17,14 @@ import {
 } from "../../state/file-locks.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { tryLockLease } from "../control-plane/file-store.ts";
+import { BUILD } from "../../base/version.ts";
+import { FIRST_RELEASED_FORMAT, STATE_FORMAT_VERSION } from "../../state/state-format.ts";
 
 /** How long an agent holds a lock after the last heartbeat, in ms. */
 export const LOCK_TTL_MS = 12_000;
 
-/** A request for the lease (`kind`) or for a task's lock (`task`). */
-export type HostLockRequest = RemoteLockRequest & { name: string } & (
+/** A request for the lease (`kind`) or for a task's lock (`task`). `format` is the caller's state format. */
+export type HostLockRequest = RemoteLockRequest & { name: string; format?: number } & (
     | { kind: OperationKind }
     | { task: ExclusiveTask }
   );
@@ -65,8 +67,15 @@ export class AgentLocks {
     return getLastLockToken(this.paths.lockDir("operation"));
   }
 
-  /** Takes a lock without waiting. A request may be repeated. */
+  /**
+   * Takes a lock without waiting. A request may be repeated.
+   * @throws {VedetteError} for an operation with an earlier state format, which would overwrite migrated records
+   */
   async acquire(request: HostLockRequest): Promise<HostLockReply> {
+    if (request.token !== undefined && (request.format ?? FIRST_RELEASED_FORMAT) < STATE_FORMAT_VERSION)
+      throw new VedetteError(
+        `host ${request.remoteHolder.hostName} has an earlier Vedette than this one (${BUILD}), and cannot read the cluster's state; upgrade it with the workstation's up command, or run this command on another host`,
+      );
     this.releaseExpired();
     if (!this.held.has(request.id)) {
       const dir = this.paths.lockDir("operation");

@@ -5,13 +5,12 @@ import { freemem } from "node:os";
 import { readOpenFileLimit } from "../../base/file-limit.ts";
 import { tryReadText } from "../../base/file-reads.ts";
 import { computeFreeMemory } from "../../base/free-memory.ts";
-import { VERSION } from "../../base/version.ts";
+import { BUILD } from "../../base/version.ts";
 import { parseAutomaticRebootTime } from "../../cluster/automatic-reboots.ts";
 import type { HostFacts } from "../../cluster/diagnostic-data.ts";
 import { isOnLocalHost, type Topology } from "../../config/topology.ts";
 import { getServerDir } from "../../config/server-user.ts";
 import { collectHostDiagnostics } from "../shared/os/kernel-settings.ts";
-import { resolvePackageFile } from "../control-plane/package-files.ts";
 import type { ServerAccess } from "../local/server-access.ts";
 import type { AgentApi } from "./agent-api.ts";
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
@@ -20,8 +19,7 @@ const COMMAND_TIMEOUT_MS = 5_000;
 
 /** Creates the agent's methods that describe this host. */
 export function createHostFactsReader(topology: Topology, servers: ServerAccess): AgentApi["host"] {
-  // Hash the files now: the agent keeps running with this content even if they are replaced.
-  const build = `${VERSION} (${hashFile(resolvePackageFile("dist/agent.js"))})`; // contains the hash of the bundle
+  // Hash the file now: the agent keeps running with this content even if it is replaced.
   const configHash = hashFile(topology.file ?? "");
   const node = topology.redis.nodes.find((each) => isOnLocalHost(topology, each));
   return {
@@ -29,7 +27,7 @@ export function createHostFactsReader(topology: Topology, servers: ServerAccess)
       const pid = node === undefined ? null : (await servers.processes.inspect(node.id)).pid;
       return {
         ...collectHostDiagnostics("/"),
-        build,
+        build: BUILD,
         configHash,
         fileLimit: pid === null ? null : await readOpenFileLimit(pid, "/"),
         disk: await servers.files.getDiskSpace(node?.dataDir ?? getServerDir(topology)),

@@ -277,3 +277,12 @@ it("aborts the upload of a holder that has lost power, so that its lock expires"
   await expect(upload).rejects.toThrow();
   await runOperation(hosts, "c", ["a"]);
 });
+
+it("refuses an operation of the first release, but not its repairs", async () => {
+  const { locks } = new InMemoryHosts().getAgent("a");
+  const request = { id: "1", name: "switchover", remoteHolder: { hostName: "b", pid: 1 } };
+  await expect(locks.acquire({ ...request, kind: "change", token: 1 })).rejects.toThrow(
+    "host b has an earlier Vedette",
+  );
+  expect(await locks.acquire({ ...request, kind: "repair" })).toEqual({ isGranted: true });
+});

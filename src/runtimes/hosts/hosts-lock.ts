@@ -6,6 +6,7 @@ import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { ExclusiveTask } from "../../state/cluster-store.ts";
 import { LOCK_TTL_MS, type HostLockReply, type HostLockRequest, type HostLockStatus } from "./agent-locks.ts";
 import { settleHostCall, type HostAgent, type HostGroup, type HostResult } from "./host-group.ts";
+import { STATE_FORMAT_VERSION } from "../../state/state-format.ts";
 
 const HEARTBEAT_INTERVAL_MS = 1_000;
 /** How long a holder may act after a host's last confirmation, in ms. It must stop before the lock expires there. */
@@ -64,7 +65,12 @@ export class HostsLock {
   async tryAcquire(): Promise<HostLockReply> {
     const { group, clock } = this.environment;
     const remoteHolder = { hostName: group.local.name, pid: process.pid };
-    const request: HostLockRequest = { ...this.target, id: this.id, remoteHolder };
+    const request: HostLockRequest = {
+      ...this.target,
+      id: this.id,
+      remoteHolder,
+      format: STATE_FORMAT_VERSION,
+    };
     const sentAt = new Map<HostAgent, number>();
     for (const host of group.members) {
       const isRequired = this.required.includes(host);

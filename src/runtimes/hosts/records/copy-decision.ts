@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { HOST_NAME_PATTERN } from "../../../config/settings/host-settings.ts";
+import { FIRST_RELEASED_FORMAT, STATE_FORMAT_VERSION } from "../../../state/state-format.ts";
 
 const hostNameSchema = z.string().regex(HOST_NAME_PATTERN);
 const counterSchema = z.int().nonnegative();
@@ -11,6 +12,8 @@ export const recordCopySchema = z.object({
   counter: counterSchema,
   /** The highest counter of each host that this write replaces. It tells an outdated copy from a concurrent one. */
   seen: z.record(hostNameSchema, counterSchema),
+  /** The writer's state format. */
+  format: z.int().default(FIRST_RELEASED_FORMAT),
   value: z.custom<unknown>((value) => value !== undefined),
 });
 export type RecordCopy = z.infer<typeof recordCopySchema>;
@@ -21,12 +24,19 @@ export function createNextCopy(known: readonly RecordCopy[], host: string, value
   for (const copy of known)
     for (const [name, counter] of [...Object.entries(copy.seen), [copy.host, copy.counter] as const])
       seen.set(name, Math.max(seen.get(name) ?? 0, counter));
-  return { host, counter: Math.max(0, ...seen.values()) + 1, seen: Object.fromEntries(seen), value };
+  const counter = Math.max(0, ...seen.values()) + 1;
+  return { host, counter, seen: Object.fromEntries(seen), format: STATE_FORMAT_VERSION, value };
 }
 
-/** Returns true if the writer of one of `others` had read `copy`, or a later write of the same host. */
+/**
+ * Returns true if the writer of one of `others` had read `copy`, or a later write of the same host. A writer with an
+ * earlier format may have dropped a part of what it read, so its copy counts as a concurrent one.
+ */
 export function isReplaced(copy: RecordCopy, others: readonly RecordCopy[]): boolean {
-  return others.some(({ counter, seen }) => counter > copy.counter && (seen[copy.host] ?? 0) >= copy.counter);
+  return others.some(
+    ({ counter, seen, format }) =>
+      format >= copy.format && counter > copy.counter && (seen[copy.host] ?? 0) >= copy.counter,
+  );
 }
 
 /**

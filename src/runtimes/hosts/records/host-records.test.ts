@@ -8,6 +8,8 @@ import type { OperationKind } from "../../../cluster/snapshot.ts";
 import type { ClusterStore, StateRecord } from "../../../state/cluster-store.ts";
 import { HostUnreachableError } from "../agent-transport.ts";
 import { DELETION_RETENTION_MS } from "./copy-decision.ts";
+import { STATE_FORMAT_VERSION } from "../../../state/state-format.ts";
+import { getRecordFiles, readRecordCopy } from "./record-files.ts";
 
 const NOTE: StateRecord<string> = {
   name: "run/note",
@@ -170,6 +172,37 @@ describe("host records", () => {
     expect(await hosts.openStore("c").listRecords("lost-writes")).toEqual([]);
     await passTime();
     expect(listFiles()).toEqual([]);
+  });
+
+  /** Changes the format of the copy that a host has written, as if another version had. */
+  function setFormat(hosts: InMemoryHosts, name: string, record: { name: string }, format?: number) {
+    const file = getRecordFiles(hosts.getPaths(name).root, record.name).written;
+    writeFileSync(file, JSON.stringify({ ...readRecordCopy(file), format }));
+  }
+
+  it("keep what a host with the first released format has dropped, and what it has added", async () => {
+    const hosts = new InMemoryHosts();
+    await updateOn(hosts, "a", LIST, ["new kind"]);
+    await readOn(hosts, LIST);
+    hosts.isolate("b");
+    await updateOn(hosts, "b", LIST, ["old kind"]);
+    setFormat(hosts, "b", LIST, undefined);
+    hosts.isolate();
+    expect(await readOn(hosts, LIST, "ac")).toEqual([
+      ["new kind", "old kind"],
+      ["new kind", "old kind"],
+    ]);
+    await updateOn(hosts, "a", LIST, []);
+    expect(await readOn(hosts, LIST, "ac")).toEqual([[], []]);
+  });
+
+  it("name a record of a later format as such, unless it can be rebuilt", async () => {
+    const hosts = new InMemoryHosts();
+    const durable = { ...ENTRY, ifDamaged: { description: "an entry", next: "delete it" } };
+    await updateOn(hosts, "a", durable, "one");
+    setFormat(hosts, "a", durable, STATE_FORMAT_VERSION + 1);
+    await expect(hosts.openStore("b").read(durable)).rejects.toThrow("a later version of Vedette");
+    expect(await readOn(hosts, ENTRY, "b")).toEqual(["one"]);
   });
 
   it("report a corrupt critical record, unless a peer has an intact copy", async () => {

@@ -14,6 +14,7 @@ import {
   listRecordNames,
   readRecordCopies,
 } from "./record-files.ts";
+import { createLaterFormatError, STATE_FORMAT_VERSION } from "../../../state/state-format.ts";
 
 // Reads and writes on this host's disk only. `RecordExchange` brings the other hosts' copies there.
 
@@ -25,6 +26,9 @@ export function readHostRecord<T>(topology: Topology, record: StateRecord<T>): T
   if (file === undefined) return null;
   // Every copy is corrupt. This throws unless the record can be rebuilt.
   if (copies.length === 0) return parseStateRecord(record, file, () => undefined);
+  const format = Math.max(...copies.map((copy) => copy.format));
+  if (format > STATE_FORMAT_VERSION && record.ifDamaged !== "rebuild")
+    throw createLaterFormatError(`reading ${file}`, format);
   const values = listCurrentValues(copies).flatMap((value) => {
     const parsed = parseStateRecord(record, file, () => value);
     return parsed === null ? [] : [parsed];
