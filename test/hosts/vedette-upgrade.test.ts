@@ -1,41 +1,49 @@
 import { expect, it, onTestFinished } from "vitest";
-import { measureWritesOnHosts } from "../support/host-writers.ts";
+import { STATE_FORMAT_VERSION } from "../../src/state/state-format.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
 import { PreviousBuild } from "../support/previous-build.ts";
 import { restoreHosts, runScriptOnHost } from "../support/test-hosts.ts";
+import { expectUpgradeWithoutOutage, UPGRADE_YAML } from "../support/upgrade-trial.ts";
+import { readHostsAccess } from "../workload/read-access.ts";
 
-it("takes over running hosts from the previous build without restarting a server", async ({ annotate }) => {
+it("takes over running hosts from the last release without an outage, although one host is late", async () => {
   const build = new PreviousBuild();
   onTestFinished(() => build.remove());
   await build.install();
   const cluster = new HostsCluster();
-  cluster.configure();
+  cluster.configure(UPGRADE_YAML);
   await restoreHosts();
   await cluster.run("clean", "--yes"); // fails if there is no cluster
   onTestFinished(() => cluster.destroy());
-  await build.vedette(cluster.dir, "up", "--yes");
-  const listPids = async (program: string) => {
-    const lines = await Promise.all(cluster.hosts.map((host) => runScriptOnHost(host, `pidof ${program}`)));
-    return lines.flatMap((line, index) => line.split(" ").map((pid) => `${cluster.hosts[index]}:${pid}`));
+  const previous = (...args: string[]) => build.vedette(cluster.dir, ...args);
+  await previous("up", "--yes");
+  const lateHost = cluster.hosts[2]!;
+  const readFormat = async (host: string) => {
+    const marker = await runScriptOnHost(host, `cat ${cluster.topology.stateDir}/cluster.json`);
+    return (JSON.parse(marker) as { schema: number }).schema;
   };
-  const readLaunchers = () =>
-    Promise.all(
-      cluster.hosts.map((host) => runScriptOnHost(host, `cat /usr/local/bin/vedette-${cluster.name}`)),
-    );
-  const [serverPids, launchers] = [await listPids("redis-server"), await readLaunchers()];
+  const readVersions = () =>
+    Promise.all(cluster.hosts.map(async (host) => (await cluster.vedetteOn(host, "--version")).trim()));
+  const vedette = (...args: string[]) => cluster.vedette(...args);
 
-  build.replaceWithCurrentBuild();
-  const upgrade = await measureWritesOnHosts(cluster, async (writers) => {
-    await build.vedette(cluster.dir, "up", "--yes");
-    expect(new Set(writers.writes.map(({ master }) => master)).size).toBe(1);
+  await expectUpgradeWithoutOutage(await readHostsAccess(cluster), vedette, async () => {
+    const [oldFormat, [oldVersion]] = [await readFormat(lateHost), await readVersions()];
+    const version = (await vedette("--version")).trim();
+    await vedette("up", "--yes", "--exclude-host", lateHost);
+    expect(await readVersions()).toEqual([version, version, oldVersion]);
+
+    if (oldFormat < STATE_FORMAT_VERSION) {
+      const refusal = await cluster.runOn(lateHost, "switchover", "--yes");
+      expect(refusal.err).toContain("has an earlier Vedette");
+      await expect(previous("up", "--yes")).rejects.toThrow(
+        /refusing a downgrade|a later version of Vedette/,
+      );
+      expect(await readVersions()).toEqual([version, version, oldVersion]);
+    }
+
+    await vedette("up", "--yes");
+    expect(await readVersions()).toEqual([version, version, version]);
+    for (const host of cluster.hosts) expect(await readFormat(host)).toBe(STATE_FORMAT_VERSION);
   });
-  await annotate(`longest write gap: ${upgrade.longestGapMs} ms`);
-  expect(upgrade.lost).toEqual([]);
-  expect(await listPids("redis-server")).toEqual(serverPids);
-  for (const launcher of await readLaunchers()) expect(launchers).not.toContain(launcher);
-
-  // The new start script must accept the records that the old one has left.
-  const restart = await measureWritesOnHosts(cluster, () => cluster.vedette("restart", "--yes"));
-  await annotate(`longest write gap of a restart, which includes a switchover: ${restart.longestGapMs} ms`);
-  expect(restart.lost).toEqual([]);
-});
+  await cluster.waitUntilHealthy();
+}, 1_200_000);

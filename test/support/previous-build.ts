@@ -9,11 +9,13 @@ async function runIn(cwd: string, command: string, ...args: string[]): Promise<s
   return (await promisify(execFile)(command, args, { cwd })).stdout.trim();
 }
 
-/** Returns `TEST_UPGRADE_FROM`, or the last release, or the commit before the last change to the sources. */
+/** The first release has no tag. */
+const FIRST_RELEASE = "2a6c7afb";
+
+/** Returns `TEST_UPGRADE_FROM`, or the last release. */
 async function findPreviousRevision(): Promise<string> {
   const tags = await runIn(".", "git", "tag", "--list", "v*", "--merged", "HEAD^", "--sort=-version:refname");
-  const lastChange = await runIn(".", "git", "rev-list", "-1", "HEAD", "--", "src", ":!*.test.ts");
-  return process.env["TEST_UPGRADE_FROM"] || tags.split("\n")[0] || `${lastChange}^`;
+  return process.env["TEST_UPGRADE_FROM"] || tags.split("\n")[0] || FIRST_RELEASE;
 }
 
 /** An installation of the previous build of Vedette, which can be replaced in place, as a package manager does. */
@@ -30,7 +32,16 @@ export class PreviousBuild {
     await runIn(packageDir, "tar", "--extract", "--no-same-permissions", "--file", archive);
     if (readFileSync("package-lock.json").equals(readFileSync(join(packageDir, "package-lock.json"))))
       symlinkSync(resolve("node_modules"), join(packageDir, "node_modules"));
-    else await runIn(packageDir, "npm", "ci", "--include=dev", "--ignore-scripts");
+    else
+      await runIn(
+        packageDir,
+        "npm",
+        "ci",
+        "--include=dev",
+        "--ignore-scripts",
+        "--prefer-offline",
+        "--no-audit",
+      );
     await runIn(packageDir, process.execPath, "scripts/build.mjs");
   }
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Redis } from "ioredis";
-import { queryMaster, withServer, type Server } from "../../workload/cluster-access.ts";
+import { queryMaster, withServer, type ClusterAccess, type Server } from "../../workload/cluster-access.ts";
 import type { ClusterUnderTest } from "./cluster-under-test.ts";
 import { getExpiry } from "../../workload/actions.ts";
 import { readData, type NodeData } from "../../workload/read-data.ts";
@@ -14,14 +14,14 @@ const SENTINEL_SETTINGS = ["down-after-milliseconds", "failover-timeout", "paral
 
 /** Returns a field of a server's `INFO`, or null if the server does not answer or lacks the field. */
 export async function queryInfoField(
-  cluster: ClusterUnderTest,
+  cluster: ClusterAccess,
   server: Server,
   field: string,
 ): Promise<string | null> {
   return getField(await queryInfo(cluster, server), field);
 }
 
-function queryInfo(cluster: ClusterUnderTest, server: Server): Promise<string> {
+function queryInfo(cluster: ClusterAccess, server: Server): Promise<string> {
   return withServer(cluster, server, (redis) => redis.info()).catch(() => "");
 }
 

@@ -1,38 +1,34 @@
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
-import { waitForHealthSuccess } from "../../support/cli.ts";
+import { STATE_FORMAT_VERSION } from "../../../src/state/state-format.ts";
+import { readStateDirMarker } from "../../../src/state/state-marker.ts";
+import { runVedetteAsync, waitForHealthSuccess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { PreviousBuild } from "../../support/previous-build.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { expectUpgradeWithoutOutage, UPGRADE_YAML } from "../../support/upgrade-trial.ts";
+import { getLocalAccess } from "../../workload/read-access.ts";
 
-it("takes over a running cluster from the previous build without interrupting writes", async () => {
+it("takes over a running cluster from the last release without interrupting writes", async () => {
   const build = new PreviousBuild();
   onTestFinished(() => build.remove());
   await build.install();
-  let cluster = await LiveCluster.create();
+  let cluster = await LiveCluster.create(UPGRADE_YAML);
   onTestFinished(() => cluster.destroy());
   rmSync(cluster.topology.stateDir, { recursive: true, force: true }); // all state must come from the previous build
-  await build.vedette(cluster.dir, "up");
+  const vedette = (...args: string[]) => build.vedette(cluster.dir, ...args);
+  await vedette("up");
   cluster = LiveCluster.open(cluster.dir);
-  const listRunIds = async () => (await cluster.waitForConvergence()).nodes.map(({ runId }) => runId);
-  const runIds = await listRunIds();
-  const writer = new TrackingWriter(cluster).start();
-  onTestFinished(() => writer.stop());
-  await writer.waitForWrite();
-  const before = await cluster.observe();
+  const { paths } = cluster.runtime;
 
-  build.replaceWithCurrentBuild();
-  await build.vedette(cluster.dir, "up");
-  await writer.waitForWrite();
-  expect((await cluster.observe()).supervisor?.pid).not.toBe(before.supervisor?.pid);
-  expect(await listRunIds()).toEqual(runIds);
-  expect(await cluster.countMasterChanges()).toBe(0);
-  expect(writer.failureCount).toBe(0);
-
-  // The new start script must accept the records that the old one has left.
-  await build.vedette(cluster.dir, "restart", "--yes");
-  await writer.waitForWrite();
-  await writer.stop();
-  expect(await writer.findLostWrites(true)).toEqual([]);
+  await expectUpgradeWithoutOutage(getLocalAccess(cluster.ctx), vedette, async () => {
+    const [before, marker] = [await cluster.observe(), readFileSync(paths.marker, "utf8")];
+    expect((await runVedetteAsync(cluster.dir, "up", "--dry-run")).code).toBe(0);
+    expect(readFileSync(paths.marker, "utf8")).toBe(marker);
+    build.replaceWithCurrentBuild();
+    await vedette("up");
+    expect((await cluster.observe()).supervisor?.pid).not.toBe(before.supervisor?.pid);
+    expect(readStateDirMarker(paths)?.schema).toBe(STATE_FORMAT_VERSION);
+    expect(cluster.runtime.stateDirectory.getUnmigratedFormat()).toBeNull();
+  });
   await waitForHealthSuccess(cluster.dir);
-});
+}, 480_000);
