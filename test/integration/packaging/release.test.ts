@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -63,8 +63,9 @@ function listExecutablesRunningIn(directory: string): string[] {
  *
  * @param path the directories to put first on PATH
  * @param node the Node.js binary that must run the supervisor and appear in the systemd unit
+ * @param commands shell commands that must succeed on the running cluster
  */
-async function expectClusterLifecycle(path: string[], node: string): Promise<void> {
+async function expectClusterLifecycle(path: string[], node: string, commands = ""): Promise<void> {
   const home = mkdtempSync(join(dir, "home-"));
   if (USER !== null) chownSync(home, USER.uid, USER.gid);
   const env = { PATH: [...path, process.env["PATH"]].join(delimiter), HOME: home, TMPDIR: home };
@@ -73,7 +74,7 @@ async function expectClusterLifecycle(path: string[], node: string): Promise<voi
   const port = await reserveTestPorts(10);
   const config = `{ redis: { port: ${port} }, sentinel: { port: ${port + 5} }, monitoring: off, console: off }`;
   try {
-    await shell(`echo '${config}' >vedette.yaml; vedette up; vedette health`);
+    await shell(`echo '${config}' >vedette.yaml; vedette up; vedette health; ${commands}`);
     expect(listExecutablesRunningIn(home)).toContain(node);
     expect(await shell("vedette service install --print")).toContain(`ExecStart="${node}" "${dir}/`);
     await shell("vedette clean --yes; rm -rf vedette.yaml .vedette ~/.cache/vedette");
@@ -84,20 +85,74 @@ async function expectClusterLifecycle(path: string[], node: string): Promise<voi
   }
 }
 
+/** Runs a cluster and a failover with an npm installation whose commands are in `bin`. */
+async function expectNpmInstallationToFailOver(bin: string): Promise<void> {
+  const node = join(dir, "own-node/node");
+  cpSync(process.execPath, node); // the user may be unable to enter root's home directory
+  await expectClusterLifecycle([bin, dirname(node)], node, "vedette test-failover --yes");
+}
+
+function copyCheckoutTo(target: string): void {
+  for (const file of repoFiles) cpSync(join(repoRoot, file), join(target, file));
+}
+
+beforeAll(() => {
+  dir = realpathSync(mkdtempSync(join(tmpdir(), "vedette-release-")));
+  chmodSync(dir, 0o755);
+});
+afterAll(() => rmSync(dir, { recursive: true, force: true }));
+
+// npm installs the build's dependencies in its own clone, from its cache or from the registry.
+describe("an installation from a Git URL", { timeout: 900_000 }, () => {
+  let repository: string;
+  const install = (cwd: string, ...args: string[]) =>
+    run("npm", ["install", "--prefer-offline", "--no-audit", ...args, `git+file://${repository}`], { cwd });
+
+  beforeAll(async () => {
+    repository = join(dir, "repository");
+    copyCheckoutTo(repository);
+    const git = "git -c user.name=test -c user.email=test@example.com -c commit.gpgSign=false";
+    await run("sh", ["-ec", `git init --quiet; git add --all; ${git} commit --quiet --message test`], {
+      cwd: repository,
+    });
+  });
+
+  it("gives a project the library, and a CLI that runs a cluster and a failover", async () => {
+    const project = join(dir, "project");
+    mkdirSync(project);
+    writeFileSync(join(project, "package.json"), "{}");
+    await install(project);
+    expect(readdirSync(join(project, "node_modules/vedette/dist/types"))).toContain("index.d.ts");
+    await expectNpmInstallationToFailOver(join(project, "node_modules/.bin"));
+  });
+
+  it("runs a cluster and a failover after a global installation", async () => {
+    const prefix = join(dir, "npm-from-git");
+    await install(dir, "--global", "--prefix", prefix);
+    await expectNpmInstallationToFailOver(join(prefix, "bin"));
+  });
+
+  it("does not build when npm installs the dependencies of a checkout", async () => {
+    const checkout = join(dir, "without-dependencies");
+    copyCheckoutTo(checkout);
+    expect(await run("npm", ["ci", "--omit=dev", "--offline", "--no-audit"], { cwd: checkout })).toContain(
+      "scripts/prepare.mjs",
+    );
+    expect(readdirSync(checkout)).not.toContain("dist");
+  });
+});
+
 describe.runIf(CAN_BUILD)("the release artifacts", () => {
   beforeAll(async () => {
-    dir = realpathSync(mkdtempSync(join(tmpdir(), "vedette-release-")));
-    chmodSync(dir, 0o755);
     // Build in a copy, which has no dist/ like a fresh clone. Other tests are using the dist/ of this checkout.
     const checkout = join(dir, "checkout");
-    for (const file of repoFiles) cpSync(join(repoRoot, file), join(checkout, file));
+    copyCheckoutTo(checkout);
     symlinkSync(join(repoRoot, "node_modules"), join(checkout, "node_modules"));
     await run(join(checkout, "scripts/release.sh"), ["linux"], {
       env: { ...process.env, RELEASE_NODE: process.execPath },
     });
     release = join(checkout, "release");
   }, 900_000); // the compiler shares the cores with the other tests
-  afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
   it("lists a correct checksum for every artifact", async () => {
     const output = await run("sha256sum", ["--check", "SHA256SUMS"], { cwd: release });
@@ -123,14 +178,12 @@ describe.runIf(CAN_BUILD)("the release artifacts", () => {
     for (const { usage } of COMMANDS) expect(manPage.replaceAll("\\-", "-")).toContain(`vedette ${usage}`);
   });
 
-  it("installs the npm tarball, runs a cluster and uninstalls without leftovers", async () => {
+  it("installs the npm tarball, runs a cluster and a failover, and uninstalls without leftovers", async () => {
     const prefix = join(dir, "npm");
     const npm = (...args: string[]) =>
       run("npm", [...args, "--global", "--offline", "--prefix", prefix, "--cache", join(dir, "npm-cache")]);
     await npm("install", findArtifact(/\.tgz$/));
-    const nodeDir = join(dir, "own-node");
-    cpSync(process.execPath, join(nodeDir, "node")); // the user may be unable to enter root's home directory
-    await expectClusterLifecycle([join(prefix, "bin"), nodeDir], join(nodeDir, "node"));
+    await expectNpmInstallationToFailOver(join(prefix, "bin"));
     await npm("uninstall", "vedette");
     expect(listFiles(prefix)).toEqual([]);
   });
