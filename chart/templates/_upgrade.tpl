@@ -13,6 +13,12 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $podCount := dig "spec" "replicas" 0 $dataNodes | int }}
 {{- $errors := list }}
 
+{{- /* An operator removes the annotation if the later supervisor has never started. */}}
+{{- $format := dig "metadata" "annotations" "vedette.io/state-format" "0" $configMap | int }}
+{{- if gt $format (include "vedette.stateFormat" . | int) }}
+{{- $errors = append $errors (printf "this is a downgrade: the cluster has state format %d, and chart %s reads formats up to %s. A migration cannot be undone, so use the deployed chart or a later one. If the deployed chart's supervisor has never started, first run `kubectl -n %s annotate configmap %s-topology vedette.io/state-format-`" $format .Chart.Version (include "vedette.stateFormat" .) $namespace $name) }}
+{{- end }}
+
 {{- /* A release can include this chart several times. The chart path, which contains the alias, identifies each one. */}}
 {{- range lookup "apps/v1" "StatefulSet" $namespace "" | dig "items" list }}
 {{- $isSameRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name }}
@@ -159,6 +165,11 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 
 {{- toJson $errors }}
+{{- end }}
+
+{{/* The format of the supervisor's state that this chart's version of Vedette writes. */}}
+{{- define "vedette.stateFormat" -}}
+{{- .Files.Get "files/state-format.txt" | trim }}
 {{- end }}
 
 {{/*

@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { ROLE_LABEL } from "../../src/render/kubernetes/object-helpers.ts";
-import { findObject, renderTemplates, type RenderedObject } from "../support/helm.ts";
+import { STATE_FORMAT_VERSION } from "../../src/state/state-format.ts";
+import { findObject, renderNotes, renderTemplates, type RenderedObject } from "../support/helm.ts";
 import { toPlainObject } from "../../src/base/file-reads.ts";
 
 /** Tests the templates that look up existing objects. */
@@ -289,6 +290,36 @@ describe("Helm chart with an existing cluster", () => {
       }
     },
   );
+
+  /** Returns the deployed ConfigMap with another value for one of its annotations. */
+  const withAnnotation = (name: string, value: string) => {
+    const configMap = structuredClone(findObject(deployed, "ConfigMap", "cache-topology"));
+    expect(configMap.metadata.annotations).toHaveProperty([name]);
+    configMap.metadata.annotations![name] = value;
+    return [configMap];
+  };
+
+  it("records the state format, and refuses only a later one", async () => {
+    const name = "vedette.io/state-format";
+    const { annotations } = findObject(deployed, "ConfigMap", "cache-topology").metadata;
+    expect(annotations?.[name]).toBe(String(STATE_FORMAT_VERSION));
+    const render = (format: number) =>
+      renderTemplates({}, { existing: withAnnotation(name, String(format)) });
+    await expect(render(STATE_FORMAT_VERSION - 1)).resolves.not.toEqual([]);
+    await expect(render(STATE_FORMAT_VERSION)).resolves.not.toEqual([]);
+    await expect(render(STATE_FORMAT_VERSION + 1)).rejects.toThrow(
+      `this is a downgrade: the cluster has state format ${STATE_FORMAT_VERSION + 1}`,
+    );
+  });
+
+  it.each([
+    ["99.0.0", true],
+    ["99.0.0-rc.1", true],
+    ["0.0.1", false],
+  ])("after the chart %s, warns of a downgrade: %s", async (version, isDowngrade) => {
+    const notes = await renderNotes({}, withAnnotation("vedette.io/chart-version", version));
+    expect(notes.includes(`Warning: this downgrades the chart from ${version} to `)).toBe(isDowngrade);
+  });
 
   it("names every changed setting of a volume in one refusal", async () => {
     const existing = [findObject(deployed, "StatefulSet", "cache-redis")];

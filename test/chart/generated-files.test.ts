@@ -4,6 +4,7 @@ import { RDB_VERSIONS } from "../../src/cluster/version-compatibility.ts";
 import { RESERVED_CHART_VALUES } from "../../src/config/rules/kubernetes-rules.ts";
 import { buildChartValues } from "../../src/render/kubernetes/chart-values.ts";
 import { renderDashboards } from "../../src/render/monitoring/dashboards/dashboard-json.ts";
+import { STATE_FORMAT_VERSION } from "../../src/state/state-format.ts";
 import { formatCode, renderTable } from "../docs/markdown-builders.ts";
 import { readRepoFile } from "../repo-files.ts";
 import { parseTestTopology } from "../support/topology-text.ts";
@@ -56,6 +57,10 @@ it("has the same RDB versions as the upgrade checks", async () => {
     "chart/files/rdb-versions.json",
     `${JSON.stringify(Object.fromEntries(RDB_VERSIONS))}\n`,
   );
+});
+
+it("has the same state format as the supervisor", async () => {
+  await expectGeneratedFile("chart/files/state-format.txt", `${STATE_FORMAT_VERSION}\n`);
 });
 
 it("refuses every value in kubernetes.values that `vedette up` would override", () => {

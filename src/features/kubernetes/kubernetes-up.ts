@@ -7,6 +7,7 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import {
   assertRollingUpdatePossible,
+  describeDowngrade,
   getDeployedImages,
   readDeployedDefaultsVersion,
   readDeployedTopology,
@@ -65,10 +66,11 @@ export async function listPodConfigRisks(topology: Topology): Promise<ConfigRisk
   });
 }
 
-/** Describes the protections that the topology removes from the deployed cluster; see `describeRemovedProtections`. */
-export async function describeRemovedPodProtections(topology: Topology): Promise<string | null> {
+/** Lists the effects of a deployment that need no consent: a downgrade, and removed protections. */
+export async function listDeploymentWarnings(topology: Topology): Promise<string[]> {
   const deployed = await readDeployedTopology(topology);
-  return deployed && describeRemovedProtections(listProtections(deployed), topology);
+  const removal = deployed && describeRemovedProtections(listProtections(deployed), topology);
+  return [await describeDowngrade(topology), removal].filter((warning) => warning !== null);
 }
 
 async function getPodEvictionWarning(deployed: Topology, topology: Topology): Promise<string | null> {
@@ -120,8 +122,7 @@ async function startOnKubernetes(
     checkImageChange(topology, images, topology.images.redis);
   }
   const objects = await renderDeployableObjects(topology, report);
-  const removal = await describeRemovedPodProtections(topology);
-  if (removal !== null) report(`warning: ${removal}`);
+  for (const warning of await listDeploymentWarnings(topology)) report(`warning: ${warning}`);
   onChecked?.();
   await prepareImageUpgrade({ topology, report }, images, isRollback);
   if (evictsKeys && pods > 0) await applyMemorySettings({ topology, report });

@@ -6,7 +6,7 @@ import {
   restartPodsOperation,
 } from "./pod-operations.ts";
 import {
-  describeRemovedPodProtections,
+  listDeploymentWarnings,
   listPodConfigRisks,
   startPodsOperation,
   upgradePodsOperation,
@@ -44,8 +44,7 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
   if (options.dryRun === true) {
     const changes = await previewDeployChanges(topology);
     for (const { text } of await listPodConfigRisks(topology)) io.log(`warning: ${text}`);
-    const removal = await describeRemovedPodProtections(topology);
-    if (removal !== null) io.log(`warning: ${removal}`);
+    for (const warning of await listDeploymentWarnings(topology)) io.log(`warning: ${warning}`);
     if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, changes });
     else io.out(changes.join("\n") || "no changes: the Kubernetes objects match vedette.yaml");
     return 0;

@@ -4,6 +4,8 @@ import { isSameFeatureRelease } from "../../cluster/default-image-policy.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
+import { isLaterBuild, VERSION } from "../../base/version.ts";
+import { STATE_FORMAT_VERSION } from "../../state/state-format.ts";
 import { formatLabelSelector, type KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
 import { POD_STATE_DIR, TOPOLOGY_FILE } from "../../render/kubernetes/pod-paths.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
@@ -59,6 +61,16 @@ const DEFAULTS_VERSION_FIELD: ObjectField = [
   "topology",
   ".metadata.annotations.vedette\\.io/defaults",
 ];
+const STATE_FORMAT_FIELD: ObjectField = [
+  "configmap",
+  "topology",
+  ".metadata.annotations.vedette\\.io/state-format",
+];
+const CHART_VERSION_FIELD: ObjectField = [
+  "configmap",
+  "topology",
+  ".metadata.annotations.vedette\\.io/chart-version",
+];
 const FIRST_POD_IMAGE: ObjectField = ["pod", "redis-0", '.spec.containers[?(@.name=="redis")].image'];
 
 /** Returns "" if the object or its field does not exist. */
@@ -78,8 +90,30 @@ export async function readDeployedDefaultsVersion({ kubernetes, name }: Topology
   return Number((await readField(new Kubectl(kubernetes), name, DEFAULTS_VERSION_FIELD)) || 1);
 }
 
-/** Returns the deployed configuration, or null if there is none. */
+/** Returns a warning if a later version of Vedette has deployed the cluster, or else null. */
+export async function describeDowngrade({ kubernetes, name }: Topology): Promise<string | null> {
+  const deployed = await readField(new Kubectl(kubernetes), name, CHART_VERSION_FIELD);
+  return isLaterBuild(deployed, VERSION) ? `this downgrades the chart from ${deployed} to ${VERSION}` : null;
+}
+
+/** Throws if the cluster's state has a later format than this version's. chart/templates/_upgrade.tpl has the same rule. */
+async function assertDeployedFormatSupported({ kubernetes, name }: Topology): Promise<void> {
+  const format = Number(await readField(new Kubectl(kubernetes), name, STATE_FORMAT_FIELD));
+  if (!(format > STATE_FORMAT_VERSION)) return;
+  const correction = shell`kubectl annotate configmap ${getKubernetesObjectName(name, "topology")} vedette.io/state-format-`;
+  throw createRefusalError(
+    `deploying cluster ${name}: this is a downgrade: the cluster has state format ${format}, and Vedette ${VERSION} reads formats up to ${STATE_FORMAT_VERSION}`,
+    advise`install the Vedette that deployed the cluster, or a later one, because a migration cannot be undone; if its supervisor has never started, run ${correction} in the cluster's namespace instead`,
+  );
+}
+
+/**
+ * Returns the deployed configuration, or null if there is none.
+ * @throws {VedetteError} if the cluster's state has a later format than this version's
+ */
 export async function readDeployedTopology(topology: Topology): Promise<Topology | null> {
+  // This check comes first, because this version may also reject a later version's configuration.
+  await assertDeployedFormatSupported(topology);
   const text = await readDeployedConfig(new Kubectl(topology.kubernetes), topology.name);
   if (text === "") return null;
   const version = await readDeployedDefaultsVersion(topology);

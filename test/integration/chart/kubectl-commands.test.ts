@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { expect, it } from "vitest";
 import { DAY_MS } from "../../../src/base/units.ts";
+import { STATE_FORMAT_VERSION } from "../../../src/state/state-format.ts";
 import { runVedetteWithEnv } from "../../support/cli.ts";
 import { HELM_BINARY } from "../../support/kubernetes-cluster.ts";
 import { toRemedy } from "../../../src/base/remedy.ts";
@@ -20,11 +21,14 @@ function runWithFakeKubectl(script: string, ...args: string[]) {
   const dir = mkdtempSync(join(tmpdir(), "vedette-kubectl-"));
   writeFileSync(
     join(dir, "vedette.yaml"),
-    "name: cache\nruntime: kubernetes\nkubernetes: { namespace: data }\nimages: { redis: 'redis:7.4.12' }\n",
+    "name: cache\nruntime: kubernetes\nkubernetes: { namespace: data, vedetteImage: 'vedette:1' }\nimages: { redis: 'redis:7.4.12' }\n",
   );
   writeFileSync(join(dir, "kubectl"), `#!/bin/sh\necho "$*" >>"${dir}/calls"\n${script}\n`);
   chmodSync(join(dir, "kubectl"), 0o755);
-  const env = { PATH: `${dir}${delimiter}${process.env["PATH"]}`, TZ: "Asia/Kathmandu" };
+  const env = {
+    PATH: [dir, process.env["PATH"], dirname(HELM_BINARY ?? "")].join(delimiter),
+    TZ: "Asia/Kathmandu",
+  };
   const result = runVedetteWithEnv(env, dir, ...args);
   return { ...result, calls: () => readFileSync(join(dir, "calls"), "utf8") };
 }
@@ -226,6 +230,32 @@ it.each([["upgrade", "--target", "valkey/valkey:9.1", "--yes"], ["up"]])(
     expect(result.calls()).not.toMatch(/apply|annotate|switchover/);
   },
 );
+
+it("refuses `up` before any change if the cluster has a later state format", () => {
+  const format = STATE_FORMAT_VERSION + 1;
+  const result = runWithFakeKubectl(`case "$*" in *state-format*) printf ${format} ;; esac`, "up", "--yes");
+  expect(result).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(
+      `this is a downgrade: the cluster has state format ${format}.*nothing was changed`,
+    ),
+  });
+  expect(result.calls().match(/^(?!.*\bget\b).+$/gm)).toBeNull();
+});
+
+it.each([
+  ["99.0.0", true],
+  ["0.0.1", false],
+])("after the chart %s, names a downgrade in `up`: %s", (version, isDowngrade) => {
+  const script = `case "$*" in
+    *chart-version*) printf ${version} ;;
+    *"get statefulsets"*) echo '{ "items": [] }' ;;
+    *apply*|*create*) echo 'the test ends here' >&2; exit 1 ;;
+  esac`;
+  const { err } = runWithFakeKubectl(script, "up", "--yes");
+  expect(err).toContain("the test ends here");
+  expect(err.includes(`warning: this downgrades the chart from ${version} to `)).toBe(isDowngrade);
+});
 
 const ROLE_LABELER_POD = {
   kind: "Pod",
