@@ -1,5 +1,6 @@
 #!/bin/bash
 # Runs the Kubernetes tests on a disposable kind cluster with three workers. Requires Linux, Docker, kind, kubectl and Helm.
+# If TEST_UPGRADE_FROM names a Git revision, also tests the upgrade from it.
 #
 # Usage: scripts/test-kubernetes.sh run [MAKE_ARGUMENT...]
 #        scripts/test-kubernetes.sh stop|start|cut|heal NODE    (the command for TEST_KUBERNETES_MACHINE)
@@ -11,7 +12,7 @@ image=vedette:$cluster
 
 remove_cluster() {
   kind delete cluster --name "$cluster"
-  docker image rm "$image"
+  docker image rm "$image" ${TEST_UPGRADE_FROM:+"$image-previous"}
   rm -f "$KUBECONFIG"
 }
 
@@ -27,6 +28,11 @@ apiVersion: kind.x-k8s.io/v1alpha4
 nodes: [{ role: control-plane }, { role: worker }, { role: worker }, { role: worker }]
 END
   kind load docker-image --name "$cluster" "$image"
+  if [ -n "${TEST_UPGRADE_FROM:-}" ]; then
+    git archive "$TEST_UPGRADE_FROM" | docker build --tag "$image-previous" -
+    kind load docker-image --name "$cluster" "$image-previous"
+    export TEST_KUBERNETES_PREVIOUS_IMAGE=$image-previous
+  fi
   TEST_KUBERNETES_IMAGE=$image TEST_KUBERNETES_MACHINE=${self@Q} make test-kubernetes "$@"
 }
 

@@ -26,12 +26,14 @@ export function getVedetteImage(): string {
 /** Replaces the default Redis image, for example with an Alpine-based one. Has the form `REPOSITORY:TAG`. */
 const SERVER_IMAGE = process.env["TEST_KUBERNETES_SERVER_IMAGE"];
 
+/** Converts `REPOSITORY:TAG` to the chart's values for an image. */
+export function splitImage(image: string): { repository: string; tag: string } {
+  const [repository = "", tag = ""] = image.split(/:(?!.*\/)/);
+  return { repository, tag };
+}
+
 /** Returns the chart values that select the test images and small volumes. */
 export function getTestChartValues(): object {
-  const splitImage = (image: string) => {
-    const [repository, tag] = image.split(/:(?!.*\/)/);
-    return { repository, tag };
-  };
   return {
     vedette: { image: splitImage(getVedetteImage()) },
     ...(SERVER_IMAGE !== undefined && { image: splitImage(SERVER_IMAGE) }),
