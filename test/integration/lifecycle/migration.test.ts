@@ -1,0 +1,103 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { STATE_FORMAT_VERSION } from "../../../src/state/state-format.ts";
+import { queryInfoField } from "../../faults/checker/inspect-servers.ts";
+import { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
+import { LoopbackCluster } from "../../faults/crash-points/loopback-cluster.ts";
+import type { ProcessCluster } from "../../faults/crash-points/process-cluster.ts";
+import { requireSuccess } from "../../support/test-hosts.ts";
+
+const YAML = `redis: { config: {} }
+sentinel: { downAfter: 20s, failoverTimeout: 10s }
+backup: { keep: { daily: 10 } }
+`;
+
+async function start(type: typeof LocalCluster | typeof LoopbackCluster, yaml = YAML) {
+  const cluster: ProcessCluster = await type.create(yaml);
+  onTestFinished(async () => {
+    const dir = mkdtempSync(join(tmpdir(), "vedette-migration-"));
+    await cluster.destroy(dir);
+    rmSync(dir, { recursive: true });
+  });
+  await cluster.start();
+  const getFile = (name: string) => join(cluster.topology.stateDir, `${name}.json`);
+  const read = (name: string) => JSON.parse(readFileSync(getFile(name), "utf8")) as Record<string, unknown>;
+  return {
+    cluster,
+    read,
+    edit: (name: string, fields: object) =>
+      writeFileSync(getFile(name), JSON.stringify({ ...read(name), ...fields })),
+    vedette: async (...args: string[]) => requireSuccess(args.join(" "), await cluster.run(args)),
+  };
+}
+
+it.each([
+  ["a local cluster", LocalCluster],
+  ["plain hosts", LoopbackCluster],
+])(
+  "completes a migration of %s that was killed at any step",
+  async (_, type) => {
+    const { cluster, read, edit, vedette } = await start(type);
+    await vedette("backup");
+    await vedette("restore", "latest", "--yes");
+    const restore = read("restore");
+    const listRunIds = () =>
+      Promise.all(cluster.dataNodes.map((node) => queryInfoField(cluster, node, "run_id")));
+    const runIds = await listRunIds();
+    let keep = 10;
+    const useFormat2 = () => {
+      edit("cluster", { schema: 2, build: undefined });
+      if (type === LoopbackCluster) return; // the agents would restore the record
+      edit("restore", { rolledBackData: undefined });
+      // This outdates the supervisor, as a new build does.
+      const file = join(cluster.dir, "vedette.yaml");
+      writeFileSync(file, readFileSync(file, "utf8").replace(`daily: ${keep}`, `daily: ${++keep}`));
+    };
+    const isMigrated = () =>
+      read("cluster")["schema"] === STATE_FORMAT_VERSION && !("migratingFrom" in read("cluster"));
+
+    useFormat2();
+    const effects: string[] = [];
+    const undisturbed = await cluster.runWithHook(
+      ["up", "--yes"],
+      null,
+      async (name) => void effects.push(name),
+    );
+    expect(undisturbed.err).toContain(`migrated the state from format 2 to ${STATE_FORMAT_VERSION}`);
+    // The migration starts and ends with a write of the marker.
+    const [first, last] = [1, 2].map((count) => effects.indexOf(`rename cluster.json #${count}`));
+    const points = effects.slice(first, last! + 1);
+    expect(points.length, effects.join("\n")).toBeGreaterThanOrEqual(2);
+
+    let interruptedCount = 0;
+    for (const point of points) {
+      useFormat2();
+      await cluster.runWithHook(["up", "--yes"], point, async (name, command) => {
+        if (name === point) command.kill("SIGKILL");
+      });
+      if ("migratingFrom" in read("cluster")) interruptedCount++;
+      await vedette("up", "--yes");
+      expect([isMigrated(), read("restore")], `after a kill at ${point}`).toEqual([true, restore]);
+    }
+    expect(interruptedCount, points.join("\n")).toBe(points.length - 1);
+    expect(await listRunIds()).toEqual(runIds);
+    await vedette("restore", "--rollback", "--yes");
+  },
+  600_000,
+);
+
+it("leaves the earlier format until the file states the changed defaults, and names a downgrade", async () => {
+  const { cluster, read, edit, vedette } = await start(LocalCluster);
+  edit("cluster", { schema: 2, defaults: undefined });
+  const marker = read("cluster");
+  await vedette("status");
+  const refusal = await cluster.run(["pause", "--for", "1m", "--yes"]);
+  expect([refusal.code, refusal.err]).toEqual([2, expect.stringContaining("the defaults have changed")]);
+  await vedette("down");
+  expect(read("cluster")).toEqual(marker);
+
+  edit("cluster", { schema: STATE_FORMAT_VERSION, defaults: 2, build: "99.0.0+abc" });
+  expect((await cluster.run(["up"])).err).toContain("this downgrades Vedette from 99.0.0+abc");
+});
