@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -140,6 +140,14 @@ describe("backup catalog", () => {
         ),
         candidateIds: ["dump-1", "dump-2"],
       });
+  });
+
+  it("makes `latest` ambiguous if a later backup has a damaged manifest", async () => {
+    await storeBackups(createOwnBackup("dump-1"), createOwnBackup("dump-2"));
+    writeFileSync(join(store.location, "dump-2.json"), "{");
+    expect((await resolveLatestBackup({ store, owner: createOwner() })).ambiguity).toContain(
+      "dump-2 is newer than dump-1, but is unreadable: dump-2.json",
+    );
   });
 
   it("never treats a backup with a future timestamp as the newest", async () => {

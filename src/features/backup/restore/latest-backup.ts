@@ -50,7 +50,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
       hasPassedVerification(each) &&
       !isFutureBackup(owner, each),
   );
-  const undecryptable = unreadable.find(({ id }) => id > newest.id);
+  const newerUnreadable = unreadable.find(({ id }) => id > newest.id);
   // IDs are in the local time of a host, so a lower ID does not prove that a backup is older.
   const inNewerFormat = unreadable.find(({ isNewerFormat }) => isNewerFormat);
   const futureDated = backups.find((each) => isFutureBackup(owner, each));
@@ -74,8 +74,6 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
     newest.source.isIsolated && describeIsolatedSource(newest),
     hidden.has(newest.id) &&
       `no verified backup is visible; using ${newest.id}, which is hidden by an S3 delete marker`,
-    undecryptable &&
-      `${undecryptable.id} is newer than ${newest.id}, but is unreadable: ${undecryptable.reason}`,
     inNewerFormat &&
       `${inNewerFormat.id} seems older than ${newest.id}, and was skipped: ${inNewerFormat.reason}`,
     unverified &&
@@ -87,6 +85,8 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
       `${pinned.id} is also available; it was pinned because the key count dropped sharply at ${pinned.fall?.time ?? ""}`,
   ];
   const ambiguities = [
+    newerUnreadable &&
+      `${newerUnreadable.id} is newer than ${newest.id}, but is unreadable: ${newerUnreadable.reason}`,
     withLaterWrites && `${withLaterWrites.id} is older than ${newest.id}, but its source had later writes`,
     ofPredecessor &&
       `the newest verified backup, ${newest.id}, has no keys, but ${ofPredecessor.id}, from the cluster ${formatOriginName(ofPredecessor)}, has ${formatTotalKeys(ofPredecessor.expected.keys)}`,
