@@ -150,6 +150,7 @@ jobs:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
+          fetch-depth: 0 # the upgrade test builds an earlier revision
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
           node-version: "24"
@@ -159,3 +160,5 @@ jobs:
       - run: micromamba create -y -q -p "$RUNNER_TEMP/helm" --override-channels -c conda-forge kubernetes-helm=4.2
       - run: make ready
       - run: PATH="$RUNNER_TEMP/helm/bin:$PATH" scripts/test-kubernetes.sh run
+        env:
+          TEST_UPGRADE_FROM: 2a6c7afb
