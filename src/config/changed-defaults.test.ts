@@ -41,12 +41,20 @@ it.each([
       "security: off",
       "security: { auth: acl }",
       "profile: cache",
-      "profile: store",
+      "maxmemory-policy: noeviction (under redis.config)",
       "durability: async",
       "durability: fenced",
     ],
   ],
-  [HOSTS, ["profile: cache", "profile: store", "durability: async", "durability: fenced"]],
+  [
+    HOSTS,
+    [
+      "profile: cache",
+      "maxmemory-policy: noeviction (under redis.config)",
+      "durability: async",
+      "durability: fenced",
+    ],
+  ],
   ["profile: store\nsecurity: on", ["durability: async", "durability: fenced"]],
   [
     "runtime: kubernetes\nprofile: cache",

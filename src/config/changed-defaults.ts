@@ -67,7 +67,7 @@ function hasDirective({ redis }: Topology, prefix: string, from: SettingOrigin["
 }
 
 function listChangedDefaults(topology: Topology): ChangedDefault[] {
-  const { redis, security, usesDefault } = topology;
+  const { security, usesDefault } = topology;
   const changes: (ChangedDefault | false)[] = [
     usesDefault.auth && {
       effect: "clients would need a password, after a restart of all nodes",
@@ -77,8 +77,8 @@ function listChangedDefaults(topology: Topology): ChangedDefault[] {
     hasDirective(topology, "maxmemory-policy", "default") && {
       effect: "a full cluster would reject writes instead of evicting keys",
       keep: "profile: cache",
-      // With fewer replicas, that profile would also reject writes while a node is down.
-      accept: redis.nodes.length > 2 ? "profile: store" : "maxmemory-policy: noeviction (under redis.config)",
+      // `profile: store` would also reject writes without a replica, even with `durability: async`.
+      accept: "maxmemory-policy: noeviction (under redis.config)",
     },
     usesDefault.durability &&
       hasDirective(topology, "min-replicas-", "durability") && {
