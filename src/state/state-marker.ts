@@ -306,10 +306,14 @@ export function describeSecurityDrift(topology: Topology, paths: StatePaths): st
     formatAccessSettings(topology),
   ];
   if (recorded === configured) return null;
-  const source = topology.usesDefault.auth
-    ? "vedette.yaml sets no security.auth, which means"
-    : "vedette.yaml now specifies";
-  return `the cluster is running with ${recorded}, but ${source} ${configured}`;
+  if (!topology.usesDefault.auth)
+    return `the cluster is running with ${recorded}, but vedette.yaml now specifies ${configured}`;
+  // An upgrade can cause this without an edit, so name the line that ends it.
+  const line = topology.security.tls === null ? "security: off" : "auth: off under security";
+  const remedy = recorded.startsWith("security.auth off")
+    ? ` (to keep the cluster as it is, add ${line})`
+    : "";
+  return `the cluster is running with ${recorded}, but vedette.yaml sets no security.auth, which means ${configured}${remedy}`;
 }
 
 function formatAccessSettings({ security: { auth, tls } }: Topology): string {

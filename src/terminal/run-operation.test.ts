@@ -1,4 +1,5 @@
 import { expect, it, vi } from "vitest";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import type { Context } from "../engine/context.ts";
 import { createDisruptiveImpact, type Operation } from "../engine/operation.ts";
 import { runOperationInCli, type OperationPresenter } from "./run-operation.ts";
@@ -33,7 +34,7 @@ async function runWithOptions(
     colors: NO_COLORS,
     interactive: false,
   } as unknown as Io;
-  const ctx = { topology: { name: "mymaster" } } as Context;
+  const ctx = { topology: buildDefaultCluster().topology } as Context;
   const presenter = {
     plan: () => "would delete a",
     result: ({ deleted }: DeleteResult) => `${deleted.join()} was deleted`,
@@ -92,7 +93,7 @@ async function runWithChangingImpact(options: CliOptions, interactive: boolean, 
     impacts: [createDisruptiveImpact("writes", impacts.shift() ?? "")],
   });
   const io = { out: () => {}, log: () => {}, colors: NO_COLORS, interactive } as unknown as Io;
-  const ctx = { topology: { name: "mymaster" } } as Context;
+  const ctx = { topology: buildDefaultCluster().topology } as Context;
   const operation = { ...deleteOperation, preview, run };
   const outcome = await runOperationInCli(
     { io, options },

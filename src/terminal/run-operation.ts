@@ -1,8 +1,12 @@
 import type { Context } from "../engine/context.ts";
 import { assertImpactsConfirmed, type Operation } from "../engine/operation.ts";
 import type { Invocation } from "./command.ts";
-import { confirmAction, printJson } from "./io.ts";
+import { confirmAction, printJson, type Io } from "./io.ts";
 import { NO_COLORS, type Colors } from "./colors.ts";
+import { isOnWorkstation } from "../config/topology.ts";
+import { STATE_FORMAT_VERSION } from "../state/state-format.ts";
+import { getUnmigratedFormat, readStateDirMarker } from "../state/state-marker.ts";
+import { getStatePaths } from "../state/state-paths.ts";
 
 /**
  * Callbacks that render an operation's plan and result in the terminal and control its interruption and exit
@@ -54,6 +58,7 @@ export async function runOperationInCli<
 ): Promise<number> {
   const { name: cluster } = ctx.topology;
   const { plan, question } = await operation.propose(ctx, request, options.dryRun === true);
+  if (options.dryRun === true || question !== null) announceMigration(io, ctx);
   if (options.dryRun === true) {
     const renderPlan = (colors: Colors) =>
       presenter.plan?.(plan, colors) || question?.text || "nothing to do";
@@ -77,4 +82,14 @@ export async function runOperationInCli<
   else io.out(presenter.result(result, io.colors));
   await presenter.afterResult?.(result);
   return presenter.hasFailed?.(result) === true ? 1 : 0;
+}
+
+/** A migration is no step of a plan, but cannot be undone. */
+function announceMigration(io: Io, { topology }: Pick<Context, "topology">): void {
+  if (isOnWorkstation(topology)) return;
+  const format = getUnmigratedFormat(readStateDirMarker(getStatePaths(topology)));
+  if (format !== null)
+    io.log(
+      `warning: the first operation that starts or changes the cluster migrates its state from format ${format} to ${STATE_FORMAT_VERSION}, which the previous Vedette cannot open`,
+    );
 }

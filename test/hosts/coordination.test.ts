@@ -10,6 +10,8 @@ import {
   spawnOnHost,
 } from "../support/test-hosts.ts";
 import { waitFor } from "../support/wait-timeout.ts";
+import { FORMAT_VARIABLE } from "../../src/features/hosts/deployed-build.ts";
+import { STATE_FORMAT_VERSION } from "../../src/state/state-format.ts";
 
 // The lease and the cluster state between real agents. src/runtimes/hosts/lease-schedules.test.ts covers the orders of events.
 
@@ -28,7 +30,12 @@ describe.runIf(CAN_INJECT_FAULTS)("coordination between hosts", () => {
 
   /** Holds the lease on a host until the test finishes. Resolves once it has the lease, with the holder's output. */
   async function holdLease(host: string) {
-    const holder = spawnOnHost(host, [`/usr/local/bin/vedette-${cluster.name}`, "hold-lease"]);
+    const holder = spawnOnHost(host, [
+      "env",
+      `${FORMAT_VARIABLE}=${STATE_FORMAT_VERSION}`,
+      `/usr/local/bin/vedette-${cluster.name}`,
+      "hold-lease",
+    ]);
     const output = { text: "" };
     for (const stream of [holder.stdout, holder.stderr]) stream.on("data", (chunk) => (output.text += chunk));
     holder.stdin.on("error", () => {});

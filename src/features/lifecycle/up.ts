@@ -55,7 +55,7 @@ import { promotionExecutors } from "../failover/promotion/promotion-executors.ts
 import { assertFileSystemsSupported } from "../../engine/file-system-preconditions.ts";
 import { assertStateDirPresent, recordStateLocation } from "../../state/state-location.ts";
 import { assertDefaultsUnchanged } from "../../engine/actions/changed-defaults.ts";
-import { reportVersionChange } from "./version-change.ts";
+import { BUILD, isLaterBuild } from "../../base/version.ts";
 
 export interface UpOptions {
   supervisor: boolean;
@@ -210,7 +210,7 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
     assertStateDirPresent(ctx.topology, `starting cluster ${ctx.topology.name}`);
     assertDefaultsUnchanged(ctx);
     assertNameUnchanged(ctx.topology);
-    reportVersionChange(ctx, isShown);
+    warnOfDowngrade(ctx);
     await assertHostsAvailableForUp(ctx, request);
     await assertAccessUnchangedForUp(ctx); // before secrets are generated for the new settings
     const risks = await listConfigRisks(ctx);
@@ -253,6 +253,12 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   },
   toJson: ({ status }) => status,
 };
+
+function warnOfDowngrade({ runtime, report }: Context): void {
+  const build = runtime.stateDirectory.getAppliedBuild();
+  if (build !== null && isLaterBuild(build, BUILD))
+    report(`warning: this downgrades Vedette from ${build} to ${BUILD}`);
+}
 
 /** Warns if the replicas that `up` adds to a running cluster may be unable to sync at the present write rate. */
 async function warnOfResyncOfNewReplicas(ctx: Context): Promise<void> {

@@ -93,6 +93,9 @@ it("leaves the earlier format until the file states the changed defaults, and na
   edit("cluster", { schema: 2, defaults: undefined });
   const marker = read("cluster");
   await vedette("status");
+  expect((await cluster.run(["pause", "--for", "1m", "--dry-run"])).err).toContain(
+    "migrates its state from format 2",
+  );
   const refusal = await cluster.run(["pause", "--for", "1m", "--yes"]);
   expect([refusal.code, refusal.err]).toEqual([2, expect.stringContaining("the defaults have changed")]);
   await vedette("down");
