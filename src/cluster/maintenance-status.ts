@@ -274,6 +274,8 @@ export interface ChangedService {
 
 /** A state record that cannot be read or rebuilt. */
 export interface DamagedRecord {
+  /** The name of the record. */
+  name: string;
   /** Names the file. */
   problem: string;
   next: Advice;

@@ -43,12 +43,15 @@ export async function assertRecordsIntact(store: ClusterStore): Promise<void> {
 
 /** Lists the damaged records with the way out. */
 export async function listDamagedRecords(store: ClusterStore): Promise<DamagedRecord[]> {
-  const results = await Promise.allSettled(DURABLE_RECORDS.map((record) => store.read(record)));
-  return results.flatMap((result) =>
-    result.status === "rejected" && result.reason instanceof DamagedRecordError
-      ? { problem: describeError(result.reason), next: result.reason.remedy ?? [] }
-      : [],
-  );
+  const check = (record: StateRecord<unknown>) =>
+    store.read(record).then(
+      () => [],
+      (error: unknown) =>
+        error instanceof DamagedRecordError
+          ? [{ name: record.name, problem: describeError(error), next: error.remedy ?? [] }]
+          : [],
+    );
+  return (await Promise.all(DURABLE_RECORDS.map(check))).flat();
 }
 
 /** Handles a failed read for an observation, which reports the damage through `listDamagedRecords`. */

@@ -6,6 +6,9 @@ import type { Reporter } from "../base/reporter.ts";
 import type { Topology } from "../config/topology.ts";
 import type { ObservingRuntime } from "../runtimes/runtime.ts";
 import { DURABLE_RECORDS } from "./damaged-records.ts";
+import { stretchTimeout } from "../base/cpu-starvation.ts";
+
+const STOP_TIMEOUT_MS = 10_000;
 
 interface MigrationContext {
   topology: Topology;
@@ -25,11 +28,13 @@ export async function migrateState({ topology, runtime, clock, report }: Migrati
   const from = stateDirectory.getUnmigratedFormat();
   if (from === null) return;
   assertChangedDefaultsChosen(topology, stateDirectory.getAppliedDefaultsVersion());
-  // Shut out the earlier version first, so that it never overwrites a migrated record.
-  await stateDirectory.setUnmigratedFormat(from);
+  // The earlier version must never overwrite a migrated record. Its supervisor goes first, because it would seem to
+  // run, but fail to archive, once the format is raised.
   const { pid } = await supervisor.getStatus();
-  if (supervisor.restartOutdated !== undefined) await supervisor.restartOutdated();
-  else if (pid !== null && pid !== process.pid) await supervisor.start();
+  const mustRestart = supervisor.restartOutdated === undefined && pid !== null && pid !== process.pid;
+  await (mustRestart ? supervisor.stop(stretchTimeout(STOP_TIMEOUT_MS)) : supervisor.restartOutdated?.());
+  await stateDirectory.setUnmigratedFormat(from);
+  if (mustRestart) await supervisor.start();
   // A read converts the value. A record that can be rebuilt is converted by its next write.
   for (const record of DURABLE_RECORDS)
     if (MIGRATIONS.some(({ format, records }) => format > from && record.name in records))

@@ -1,5 +1,6 @@
 import * as z from "zod";
 import type { StateRecord } from "./cluster-store.ts";
+import { advise, vedette } from "../base/remedy.ts";
 
 /**
  * The phases of a restore. Each phase is recorded before its work starts.
@@ -100,6 +101,6 @@ export const RESTORE_RECORD: StateRecord<RestoreRecord> = {
   schema: restoreRecordSchema,
   ifDamaged: {
     description: "the progress of a restore",
-    next: "before you delete that file, check the aside-* directories in the data directories: they contain the previous data",
+    next: advise`copy the aside-* directories out of the data directories, because they contain the previous data; then delete that file and, unless the cluster is serving, run ${vedette`restore ID`}`,
   },
 };

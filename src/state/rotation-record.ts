@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { ACL_USERS } from "../config/acl-users.ts";
 import type { StateRecord } from "./cluster-store.ts";
+import { advise, vedette } from "../base/remedy.ts";
 
 /**
  * The phases of a password rotation. Each phase is recorded before its work starts.
@@ -30,6 +31,6 @@ export const PASSWORD_ROTATION_RECORD: StateRecord<PasswordRotationRecord> = {
   schema: rotationRecordSchema,
   ifDamaged: {
     description: "the progress of a password rotation",
-    next: "before you delete that file, check *.next and *.previous in secrets/: they contain the new and the previous passwords",
+    next: advise`first give all clients the passwords that ${vedette`connect-info`} shows; then delete that file and run ${vedette`up`}, which revokes the previous ones`,
   },
 };

@@ -198,9 +198,12 @@ describe("the schema of a state directory", () => {
     expect(readFileSync(join(stateDir, "cluster.json"), "utf8")).toBe(JSON.stringify(marker));
   });
 
-  it.each(["", '{"schema": 2, "topo', "{}"])("is refused if the marker is damaged: %j", (text) => {
-    expect(openWithMarker(text).message).toMatch(/cluster\.json.*damaged/);
-  });
+  it.each(["", '{"schema": 2, "topo', "{}", '{"schema":2,"topology":"x","nodes":[],"id":null}'])(
+    "is refused if the marker is damaged: %j",
+    (text) => {
+      expect(openWithMarker(text).message).toMatch(/cluster\.json.*damaged/);
+    },
+  );
 });
 
 it.each(["local", "docker"] as const)("refuses another engine for an existing %s cluster", (runtime) => {

@@ -336,11 +336,24 @@ function getRelativeConfigFile(topology: Topology, paths: StatePaths): string {
   );
 }
 
-/** The fields that markers of every Vedette version have. */
+/** The fields that markers of every Vedette version have, and the types of those that Vedette relies on. */
 const minimalMarkerSchema = z.object({
   schema: z.number(),
   topology: z.string(),
-  nodes: z.array(z.object({ id: z.string() })),
+  nodes: z.array(z.object({ id: z.string(), host: z.string(), port: z.number() })),
+  ...z
+    .object({
+      id: z.string(),
+      copyId: z.string(),
+      root: z.string(),
+      runtime: z.string(),
+      security: z.string(),
+      build: z.string(),
+      defaults: z.number(),
+      migratingFrom: z.number(),
+      protections: z.array(z.string()),
+    })
+    .partial().shape,
 });
 
 /** Returns true if `value` has the minimal fields of a state marker. */

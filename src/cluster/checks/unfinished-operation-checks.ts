@@ -1,6 +1,11 @@
 import { advise, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
+import type { DamagedRecord } from "../maintenance-status.ts";
+
+/** The commands that these checks advise would refuse a damaged record, which has a finding of its own. */
+const isDamaged = (name: string, damaged: readonly DamagedRecord[] = []): boolean =>
+  damaged.some((each) => each.name === name);
 
 /**
  * Reports a restore that is incomplete or not yet committed.
@@ -9,9 +14,9 @@ import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
  * previous data uses disk space until the user commits or rolls back.
  */
 export function checkUnfinishedRestore({
-  snapshot: { restore, operation },
+  snapshot: { restore, operation, damagedRecords },
 }: SnapshotWithTopology): Finding | null {
-  if (!restore) return null;
+  if (!restore || isDamaged("restore", damagedRecords)) return null;
   const { source, isComplete, isRollingBack, isDeleting } = restore;
   if (isComplete)
     return createFinding("RESTORE_NOT_COMMITTED", "info", null, {
@@ -36,9 +41,9 @@ export function checkUnfinishedRestore({
  * easily forgotten.
  */
 export function checkUnfinishedPasswordRotation({
-  snapshot: { rotation, operation },
+  snapshot: { rotation, operation, damagedRecords },
 }: SnapshotWithTopology): Finding | null {
-  if (!rotation || operation?.kind === "rotate") return null;
+  if (!rotation || operation?.kind === "rotate" || isDamaged("rotation", damagedRecords)) return null;
   const users = formatList(rotation.users) || "some users";
   if (!rotation.isApplied)
     return createFinding("ROTATION_UNFINISHED", "warning", null, {

@@ -17,6 +17,7 @@ import type { Lease } from "../../state/cluster-store.ts";
 import { formatSwitchoverSchedule } from "../../cluster/switchover-schedule.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../state/state-records.ts";
 import { cancelSchedule } from "../failover/switchover/schedule-record.ts";
+import { nullIfDamaged } from "../../engine/damaged-records.ts";
 
 /** Stops the cluster. With `force`, it kills the processes instead of stopping them cleanly. */
 export const downOperation: Operation<
@@ -41,7 +42,7 @@ export const downOperation: Operation<
 
 /** Cancels the scheduled switchover, which would surprise the operator who starts the cluster again. */
 async function cancelScheduleAfterStop(ctx: Context): Promise<void> {
-  if ((await ctx.runtime.store.read(SWITCHOVER_SCHEDULE_RECORD)) === null) return;
+  if ((await ctx.runtime.store.read(SWITCHOVER_SCHEDULE_RECORD).catch(nullIfDamaged)) === null) return;
   const canceled = await cancelSchedule(ctx, "vedette down");
   if (canceled?.state === "pending") ctx.report(`canceled the ${formatSwitchoverSchedule(canceled)}`);
 }

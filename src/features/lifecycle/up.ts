@@ -211,6 +211,7 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
     assertDefaultsUnchanged(ctx);
     assertNameUnchanged(ctx.topology);
     warnOfDowngrade(ctx);
+    await assertNoInterruptedRestore(ctx); // before the lease, which would migrate the state
     await assertHostsAvailableForUp(ctx, request);
     await assertAccessUnchangedForUp(ctx); // before secrets are generated for the new settings
     const risks = await listConfigRisks(ctx);

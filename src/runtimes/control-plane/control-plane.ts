@@ -76,6 +76,7 @@ import {
 import { getLogSettingsOf, runsAsServerUser } from "../../config/server-user.ts";
 import { DEFAULTS_VERSION } from "../../config/changed-defaults.ts";
 import { ignoreStoredFilesInGit } from "../../state/git-ignore.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 // The parts of a runtime that work on the host where commands run, regardless of where the nodes run.
 
@@ -151,7 +152,10 @@ export function createStateDirectoryBinding(
 
     getAppliedDefaultsVersion(): number {
       const marker = readStateDirMarker(paths);
-      return marker === null ? DEFAULTS_VERSION : (marker.defaults ?? 1);
+      if (marker !== null) return marker.defaults ?? 1;
+      // Nodes without a marker may have run with any defaults. The other runtimes record them with the deployment.
+      const hasRun = existsSync(paths.desiredState) && !RUNTIME_TRAITS[topology.runtime].spansHosts;
+      return hasRun ? 1 : DEFAULTS_VERSION;
     },
 
     getAppliedBuild: () => readStateDirMarker(paths)?.build ?? null,

@@ -32,6 +32,7 @@ it.each(DURABLE_RECORDS.map(({ name }) => name))(
         message: expect.stringContaining(file) as string,
       }),
     );
+    expect(status.out).not.toMatch(/RESTORE_UNFINISHED|ROTATION_UNFINISHED/);
     const refusal = await vedette("switchover", "--yes");
     expect(refusal.code).toBe(1);
     expect(status.out + refusal.err).not.toContain("hunter2");

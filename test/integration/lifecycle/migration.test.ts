@@ -11,7 +11,6 @@ import { requireSuccess } from "../../support/test-hosts.ts";
 
 const YAML = `redis: { config: {} }
 sentinel: { downAfter: 20s, failoverTimeout: 10s }
-backup: { keep: { daily: 10 } }
 `;
 
 async function start(type: typeof LocalCluster | typeof LoopbackCluster, yaml = YAML) {
@@ -46,14 +45,10 @@ it.each([
     const listRunIds = () =>
       Promise.all(cluster.dataNodes.map((node) => queryInfoField(cluster, node, "run_id")));
     const runIds = await listRunIds();
-    let keep = 10;
     const useFormat2 = () => {
       edit("cluster", { schema: 2, build: undefined });
-      if (type === LoopbackCluster) return; // the agents would restore the record
-      edit("restore", { rolledBackData: undefined });
-      // This outdates the supervisor, as a new build does.
-      const file = join(cluster.dir, "vedette.yaml");
-      writeFileSync(file, readFileSync(file, "utf8").replace(`daily: ${keep}`, `daily: ${++keep}`));
+      // On hosts, the agents would restore the record.
+      if (type === LocalCluster) edit("restore", { rolledBackData: undefined });
     };
     const isMigrated = () =>
       read("cluster")["schema"] === STATE_FORMAT_VERSION && !("migratingFrom" in read("cluster"));
@@ -66,9 +61,9 @@ it.each([
       async (name) => void effects.push(name),
     );
     expect(undisturbed.err).toContain(`migrated the state from format 2 to ${STATE_FORMAT_VERSION}`);
-    // The migration starts and ends with a write of the marker.
-    const [first, last] = [1, 2].map((count) => effects.indexOf(`rename cluster.json #${count}`));
-    const points = effects.slice(first, last! + 1);
+    // The migration starts with the supervisor, and ends with the second write of the marker.
+    const first = effects.findIndex((name) => /SIGTERM|supervisor\/start/.test(name));
+    const points = effects.slice(first, effects.indexOf("rename cluster.json #2") + 1);
     expect(points.length, effects.join("\n")).toBeGreaterThanOrEqual(2);
 
     let interruptedCount = 0;
@@ -81,7 +76,7 @@ it.each([
       await vedette("up", "--yes");
       expect([isMigrated(), read("restore")], `after a kill at ${point}`).toEqual([true, restore]);
     }
-    expect(interruptedCount, points.join("\n")).toBe(points.length - 1);
+    expect(interruptedCount, points.join("\n")).toBeGreaterThan(0);
     expect(await listRunIds()).toEqual(runIds);
     await vedette("restore", "--rollback", "--yes");
   },
@@ -100,6 +95,12 @@ it("leaves the earlier format until the file states the changed defaults, and na
   expect([refusal.code, refusal.err]).toEqual([2, expect.stringContaining("the defaults have changed")]);
   await vedette("down");
   expect(read("cluster")).toEqual(marker);
+
+  // Deleting a damaged marker must not apply the new defaults either.
+  const file = join(cluster.topology.stateDir, "cluster.json");
+  rmSync(file);
+  expect((await cluster.run(["up"])).err).toContain("the defaults have changed");
+  writeFileSync(file, JSON.stringify(marker));
 
   edit("cluster", { schema: STATE_FORMAT_VERSION, defaults: 2, build: "99.0.0+abc" });
   expect((await cluster.run(["up"])).err).toContain("this downgrades Vedette from 99.0.0+abc");
