@@ -317,7 +317,11 @@ describe("AOF archive", () => {
     expect(readFileSync(outsideFile, "utf8")).toBe("theirs");
     const { unreadable } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx));
     expect(unreadable).toEqual([
-      { id: "chain-1", reason: "the manifest refers to a file that does not belong to this archive chain" },
+      {
+        id: "chain-1",
+        reason: "chain-1.json: the manifest refers to a file that does not belong to this archive chain",
+        isNewerFormat: false,
+      },
     ]);
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
