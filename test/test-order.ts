@@ -15,4 +15,5 @@ export const TEST_START_ORDER = [
   "test/integration/core/truncated-aof.test.ts",
   "test/integration/core/backup.test.ts",
   "test/integration/core/crash-sample.test.ts",
+  "test/integration/core/released-samples.test.ts",
 ];

@@ -1,4 +1,4 @@
-import { expect, it, vi } from "vitest";
+import { expect, it } from "vitest";
 import { STATE_FORMAT_VERSION } from "../../state/state-format.ts";
 import {
   assertWorkstationReadsState,
@@ -8,23 +8,18 @@ import {
   FORMAT_VARIABLE,
 } from "./deployed-build.ts";
 
-vi.mock(import("../../base/version.ts"), async (load) => ({
-  ...(await load()),
-  BUILD: "0.2.0+20270102000000.bb",
-}));
+const OWN = "0.2.0+20270102000000.bb";
 
 const toHosts = (...files: (string | undefined)[]) =>
   files.map((file, index) => ({ name: `h${index}`, facts: { contents: { [BUILD_FILE]: file } } }));
 const toFile = (build: string, format = STATE_FORMAT_VERSION) => JSON.stringify({ build, format });
 
 it("finds no downgrade from the first release, an earlier build or the same one", () => {
-  expect(
-    checkDowngrade(toHosts(undefined, toFile("0.2.0+20270101000000.aa"), BUILD_FILE_CONTENT)),
-  ).toBeNull();
+  expect(checkDowngrade(toHosts(undefined, toFile("0.2.0+20270101000000.aa"), toFile(OWN)), OWN)).toBeNull();
 });
 
 it("names the downgrade if one host has a later build", () => {
-  expect(checkDowngrade(toHosts(BUILD_FILE_CONTENT, toFile("0.2.0+20270103000000.cc")))).toBe(
+  expect(checkDowngrade(toHosts(BUILD_FILE_CONTENT, toFile("0.2.0+20270103000000.cc")), OWN)).toBe(
     "this downgrades Vedette from 0.2.0+20270103000000.cc to 0.2.0+20270102000000.bb",
   );
 });

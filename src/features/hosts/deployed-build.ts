@@ -1,6 +1,5 @@
 import * as z from "zod";
-import { UsageError } from "../../base/errors.ts";
-import { tryParseJson } from "../../base/file-reads.ts";
+import { tryOrNull, UsageError } from "../../base/errors.ts";
 import { BUILD, isLaterBuild } from "../../base/version.ts";
 import {
   createLaterFormatError,
@@ -26,16 +25,18 @@ interface HostFiles {
  * Describes the downgrade that deploying this Vedette would be, or returns null if it is none.
  * @throws {UsageError} if this Vedette cannot read the state of a host
  */
-export function checkDowngrade(hosts: readonly HostFiles[]): string | null {
+export function checkDowngrade(hosts: readonly HostFiles[], ownBuild = BUILD): string | null {
   const deployed = hosts.flatMap(({ name, facts }) => {
-    const { data } = buildFileSchema.safeParse(tryParseJson(facts.contents[BUILD_FILE] ?? null));
+    const { data } = buildFileSchema.safeParse(
+      tryOrNull((): unknown => JSON.parse(facts.contents[BUILD_FILE] ?? "")),
+    );
     return data === undefined ? [] : { name, ...data };
   });
   for (const { name, build, format } of deployed)
     if (format > STATE_FORMAT_VERSION)
       throw createLaterFormatError(`deploying to host ${name}`, format, build);
-  const later = deployed.find(({ build }) => isLaterBuild(build, BUILD));
-  return later === undefined ? null : `this downgrades Vedette from ${later.build} to ${BUILD}`;
+  const later = deployed.find(({ build }) => isLaterBuild(build, ownBuild));
+  return later === undefined ? null : `this downgrades Vedette from ${later.build} to ${ownBuild}`;
 }
 
 /** Stops a workstation of the first release, which does not run `checkDowngrade`, before it replaces this host's Vedette. */
