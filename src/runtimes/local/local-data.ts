@@ -139,7 +139,14 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
       else await link(join(dataDir, content.link), to).catch(fallbackOnErrorCode("EEXIST", undefined));
       changed.add(to).add(dirname(to));
     }
-    for (const path of changed) await syncToDisk(path);
+    // A running node may drop a relinked earlier copy to limit their number. It never drops a new one, whose label is a text.
+    const newCopies = files.flatMap(({ path, content }) =>
+      "text" in content ? join(dir, basename(path, ".label")) : [],
+    );
+    for (const path of changed) {
+      const mayVanish = path.startsWith(`${dir}/`) && !newCopies.some((copy) => path.startsWith(copy));
+      await (mayVanish ? syncToDisk(path).catch(fallbackOnErrorCode("ENOENT", undefined)) : syncToDisk(path));
+    }
   }
 
   async deleteAside(id: NodeId, stamp: number | null): Promise<void> {

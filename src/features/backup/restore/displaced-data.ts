@@ -105,7 +105,11 @@ async function readDisplacedData(
 
 function planEarlierCopyLinks(set: DisplacedData, node: NodeId): SafetyCopyFile[] {
   const paths = listCopyPaths(set.nodes.find(({ id }) => id === node)?.files ?? {});
-  return paths.toSorted().map((path) => toLink(set, COPIES_PREFIX + path, path));
+  // A running node may drop such a copy as soon as it sees the label, so the labels come last.
+  const isLabel = (path: string) => Number(path.endsWith(".label"));
+  return paths
+    .toSorted((a, b) => isLabel(a) - isLabel(b))
+    .map((path) => toLink(set, COPIES_PREFIX + path, path));
 }
 
 function listCopyPaths(files: FileSizes): string[] {
