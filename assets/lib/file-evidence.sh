@@ -19,7 +19,7 @@
 
 aof_state_file=${DATA_DIR:-}/vedette-aof-state
 last_seen_file=$node_dir/last-seen
-# A restore writes this file next to the data that it installs (src/features/backup/restore/data-files.ts).
+# A restore writes this file next to the data that it installs (src/features/restore/data-files.ts).
 installed_file=${DATA_DIR:-}/vedette-installed
 # Redis appends to this file instead of the AOF until the first rewrite after a full resync or after
 # `CONFIG SET appendonly yes` has completed (openNewIncrAofForAppend in the Redis source).

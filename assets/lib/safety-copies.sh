@@ -9,7 +9,7 @@
 #   current/SCRIPT.VERSION      the heartbeat of a background script; see write_heartbeat
 #   copies/TIME/                a safety copy, named after the Unix time in seconds
 #   copies/TIME.label           its label, and a second line from estimate_loss. That line is "replaced-by restore" or
-#                               "replaced-by rollback" in the copies that src/features/backup/restore/displaced-data.ts creates.
+#                               "replaced-by rollback" in the copies that src/features/restore/displaced-data.ts creates.
 #   copies/TIME.dropped         the label of a copy that limit_copies has deleted
 #
 # Reads: DATA_DIR, AOF_FILE, RDB_FILE, APPEND_ONLY, aof_options, clean_stop_file, info, and the results of file-evidence.sh

@@ -1033,7 +1033,7 @@ assign_data_id() {
 
 aof_state_file=${DATA_DIR:-}/vedette-aof-state
 last_seen_file=$node_dir/last-seen
-# A restore writes this file next to the data that it installs (src/features/backup/restore/data-files.ts).
+# A restore writes this file next to the data that it installs (src/features/restore/data-files.ts).
 installed_file=${DATA_DIR:-}/vedette-installed
 # Redis appends to this file instead of the AOF until the first rewrite after a full resync or after
 # `CONFIG SET appendonly yes` has completed (openNewIncrAofForAppend in the Redis source).
@@ -1533,7 +1533,7 @@ truncate_file() {
 # --- assets/lib/archive-links.sh ---
 # Holds a node's AOF files until the archive has them. Redis deletes them after each rewrite, which a busy node does many times
 # between two archive runs. Every node holds its files, so that any of them can continue the archive.
-# See docs/decisions/archive-chains.md. src/features/backup/archive/held-files.ts reads and releases the links.
+# See docs/decisions/archive-chains.md. src/features/archive/held-files.ts reads and releases the links.
 #
 # An archive run creates DATA_DIR/held/archive. Without that directory, these functions do nothing. Below it:
 #   NAME            a hard link to a base file or an incremental file
@@ -1686,7 +1686,7 @@ update_archive_links() {
 #   current/SCRIPT.VERSION      the heartbeat of a background script; see write_heartbeat
 #   copies/TIME/                a safety copy, named after the Unix time in seconds
 #   copies/TIME.label           its label, and a second line from estimate_loss. That line is "replaced-by restore" or
-#                               "replaced-by rollback" in the copies that src/features/backup/restore/displaced-data.ts creates.
+#                               "replaced-by rollback" in the copies that src/features/restore/displaced-data.ts creates.
 #   copies/TIME.dropped         the label of a copy that limit_copies has deleted
 #
 # Reads: DATA_DIR, AOF_FILE, RDB_FILE, APPEND_ONLY, aof_options, clean_stop_file, info, and the results of file-evidence.sh

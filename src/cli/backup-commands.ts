@@ -46,14 +46,14 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       JSON_OPTION,
     ],
     runs: IN_CLUSTER_WITH_BACKUPS,
-    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupListCommand,
+    load: async () => (await import("../features/recovery/list-command.ts")).runBackupListCommand,
   },
   {
     usage: "backup archive",
     summary: "archive new AOF data now (the supervisor does this continuously)",
     options: [STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
-    load: async () => (await import("../features/backup/backup-archive-command.ts")).runBackupArchiveCommand,
+    load: async () => (await import("../features/archive/backup-archive-command.ts")).runBackupArchiveCommand,
   },
   {
     usage: "backup show <id>",
@@ -75,7 +75,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       JSON_OPTION,
     ],
     runs: IN_CLUSTER_WITH_TEMPORARY_SERVER,
-    load: async () => (await import("../features/backup/backup-command.ts")).runBackupVerifyCommand,
+    load: async () => (await import("../features/recovery/verify-command.ts")).runBackupVerifyCommand,
   },
   {
     usage: "backup prune",
@@ -98,7 +98,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     argument: "name of the other cluster's backups in `backup list`",
     options: [STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
-    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupImportCommand,
+    load: async () => (await import("../features/recovery/import-command.ts")).runBackupImportCommand,
   },
   {
     usage: "restore [id]",
@@ -146,7 +146,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     ],
     runs: RESTORE_ROUTES,
     load: async () => {
-      const { runRestoreCommand } = await import("../features/backup/restore/restore-command.ts");
+      const { runRestoreCommand } = await import("../features/restore/restore-command.ts");
       const { readLostKeys } = await import("../features/lost-writes/lost-keys.ts");
       return (invocation) => runRestoreCommand(invocation, readLostKeys);
     },

@@ -3,7 +3,7 @@ import { basename, dirname, isAbsolute } from "node:path";
 import { UsageError } from "../base/errors.ts";
 import { findPathProblem, VARIABLE_PATTERN } from "../base/path-spelling.ts";
 import type { Advice } from "../base/remedy.ts";
-import { isRestorePath } from "../features/backup/restore/restore-source.ts";
+import { isRestorePath } from "../features/restore/restore-source.ts";
 import type { Invocation } from "../terminal/command.ts";
 
 /**

@@ -3,7 +3,7 @@ import { dirname, isAbsolute, resolve } from "node:path";
 import { tryOrNull, UsageError } from "../base/errors.ts";
 import { advise, shell } from "../base/remedy.ts";
 import { SERVER_USER } from "../config/server-user.ts";
-import { isRestorePath } from "../features/backup/restore/restore-source.ts";
+import { isRestorePath } from "../features/restore/restore-source.ts";
 import type { Invocation } from "../terminal/command.ts";
 
 /** The Linux limit on symbolic links in one path (MAXSYMLINKS). */

@@ -19,7 +19,7 @@ import {
   assertManagedCluster,
   withoutOwnOperation,
 } from "../../engine/preconditions.ts";
-import { assertDataSetFits } from "../backup/restore/assert-capacity.ts";
+import { assertDataSetFits } from "../restore/assert-capacity.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { appendAdoptionWarningsToError, type AdoptionWarningsAndProblems } from "./adoption-report.ts";

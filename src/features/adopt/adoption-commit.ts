@@ -19,7 +19,7 @@ import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import type { ExternalMaster } from "../../state/adoption-records.ts";
-import { computeRestoreEpoch } from "../backup/restore/plan-restore.ts";
+import { computeRestoreEpoch } from "../restore/plan-restore.ts";
 import { resetSentinels } from "../failover/reset-sentinels.ts";
 import { formatHostPort, formatKeyCount } from "./adoption-preconditions.ts";
 import type { AdoptionStageResult } from "./adoption-rollback.ts";

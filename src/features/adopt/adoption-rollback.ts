@@ -38,7 +38,7 @@ import {
   type ExternalMaster,
   type ReplicationErrorCounters,
 } from "../../state/adoption-records.ts";
-import { computeRestoreEpoch } from "../backup/restore/plan-restore.ts";
+import { computeRestoreEpoch } from "../restore/plan-restore.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
 import {

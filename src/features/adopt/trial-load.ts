@@ -10,7 +10,7 @@ import { readRdbFromServer } from "../../redis/rdb-transfer.ts";
 import { withUnlockedTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import { ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-stream.ts";
 import { getUsableLocalBytes } from "../backup/free-space.ts";
-import { SCRATCH_DATABASE_COUNT } from "../backup/restore/fetch-restore-rdb.ts";
+import { SCRATCH_DATABASE_COUNT } from "../restore/fetch-restore-rdb.ts";
 import {
   DataLoadRejectedError,
   IncompatibleSettingsError,

@@ -15,7 +15,7 @@ import {
   type StoredSnapshot,
 } from "./store-snapshot.ts";
 import type { BackupProgress } from "./rdb-snapshot.ts";
-import { getReservedBytes } from "./archive/store-space.ts";
+import { getReservedBytes } from "./store/store-space.ts";
 import { noteNewBackup } from "./catalog/backup-inventory.ts";
 import { assertStorePresent } from "./catalog/missing-store.ts";
 import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";

@@ -9,9 +9,9 @@ import { DirectoryBackupStore } from "../backup/store/directory-store.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { prepareRestoreSource } from "../backup/restore/prepare-restore-source.ts";
-import { planRestore, executeRestore } from "../backup/restore/restore.ts";
-import { deletePreRestoreData } from "../backup/restore/finish-restore.ts";
+import { prepareRestoreSource } from "../restore/prepare-restore-source.ts";
+import { planRestore, executeRestore } from "../restore/restore.ts";
+import { deletePreRestoreData } from "../restore/finish-restore.ts";
 import { DRILL_KEY_PREFIX } from "../lost-writes/written-keys.ts";
 
 const CATCH_UP_TIMEOUT_MS = 10_000;

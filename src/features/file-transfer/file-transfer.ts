@@ -16,7 +16,7 @@ import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import type { Io } from "../../terminal/io.ts";
-import { isRestorePath } from "../backup/restore/restore-source.ts";
+import { isRestorePath } from "../restore/restore-source.ts";
 import { ignoreFileInGit } from "../../state/git-ignore.ts";
 
 /** The pod or host in which a forwarded command runs. Its scripts and commands must run as the same user. */

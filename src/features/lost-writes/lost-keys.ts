@@ -4,7 +4,7 @@ import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
 import { readKeyDigests, readLostWrites, UNTRACKED } from "../../state/lost-writes-store.ts";
-import type { LostKeys } from "../backup/key-restore/compare-keys.ts";
+import type { LostKeys } from "../restore/keys/compare-keys.ts";
 import { fetchKeyStates, ABSENT, parseKeyId } from "./key-states.ts";
 import { listKeys } from "./replay-decision.ts";
 import { BEING_REPLAYED } from "./replay-lost-writes.ts";

@@ -25,7 +25,7 @@ import { printJson, type Io } from "../../terminal/io.ts";
 import { openContext, openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
-import { renderPrefixCounts } from "../backup/key-restore/key-prefixes.ts";
+import { renderPrefixCounts } from "../restore/keys/key-prefixes.ts";
 import { collectLostWrites } from "./collect-lost-writes.ts";
 import { describeLostWrites } from "./describe-losses.ts";
 import { parseKeyId } from "./key-states.ts";

@@ -15,7 +15,7 @@ import {
 } from "../../state/lost-writes-store.ts";
 import { readFailoverLog } from "../../state/failover-log.ts";
 import { markIncidentReplayed } from "../../state/incident-record.ts";
-import { PrefixCounter, type PrefixCount } from "../backup/key-restore/key-prefixes.ts";
+import { PrefixCounter, type PrefixCount } from "../restore/keys/key-prefixes.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";

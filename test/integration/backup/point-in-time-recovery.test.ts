@@ -6,18 +6,15 @@ import { getErrorCode } from "../../../src/base/errors.ts";
 import { systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { waitForCompleteAof } from "../../../src/engine/actions/persist-before-stop.ts";
-import { archiveAof } from "../../../src/features/backup/archive/archive-aof.ts";
+import { archiveAof } from "../../../src/features/archive/archive-aof.ts";
 import {
   listAofChainFiles,
   listRecoveryWindows,
   type ArchiveChain,
-} from "../../../src/features/backup/archive/archive-chain.ts";
+} from "../../../src/features/archive/archive-chain.ts";
 import { DAY_MS } from "../../../src/base/units.ts";
-import {
-  readAofChainCatalog,
-  writeAofChainManifest,
-} from "../../../src/features/backup/archive/chain-store.ts";
-import { StoreFullError } from "../../../src/features/backup/archive/store-space.ts";
+import { readAofChainCatalog, writeAofChainManifest } from "../../../src/features/archive/chain-store.ts";
+import { StoreFullError } from "../../../src/features/backup/store/store-space.ts";
 import { createBackup } from "../../../src/features/backup/create-backup.ts";
 import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";

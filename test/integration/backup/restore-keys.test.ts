@@ -1,11 +1,11 @@
 import { beforeEach, expect, it, onTestFinished } from "vitest";
 import { connectNode, requireNode } from "../../../src/engine/context.ts";
-import { withKeySource } from "../../../src/features/backup/key-restore/key-source.ts";
+import { withKeySource } from "../../../src/features/restore/keys/key-source.ts";
 import {
   restoreKeysOperation,
   type KeyRestorePlan,
   type KeyRestoreResult,
-} from "../../../src/features/backup/key-restore/restore-keys.ts";
+} from "../../../src/features/restore/keys/restore-keys.ts";
 import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
 import { openBackupStore } from "../../../src/features/backup/store/open-store.ts";
 import { queryInfo, type RedisConnection } from "../../../src/redis/connection.ts";

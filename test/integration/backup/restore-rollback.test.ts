@@ -5,7 +5,7 @@ import { describeError } from "../../../src/base/errors.ts";
 import {
   commitRestoreOperation,
   rollBackRestoreOperation,
-} from "../../../src/features/backup/restore/finish-restore.ts";
+} from "../../../src/features/restore/finish-restore.ts";
 import type { Runtime } from "../../../src/runtimes/runtime.ts";
 import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
 import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";

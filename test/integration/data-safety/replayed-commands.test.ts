@@ -2,12 +2,9 @@ import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { archiveAof } from "../../../src/features/backup/archive/archive-aof.ts";
-import { formatArchiveTime } from "../../../src/features/backup/archive/archive-chain.ts";
-import {
-  readAofChainCatalog,
-  writeAofChainManifest,
-} from "../../../src/features/backup/archive/chain-store.ts";
+import { archiveAof } from "../../../src/features/archive/archive-aof.ts";
+import { formatArchiveTime } from "../../../src/features/archive/archive-chain.ts";
+import { readAofChainCatalog, writeAofChainManifest } from "../../../src/features/archive/chain-store.ts";
 import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";

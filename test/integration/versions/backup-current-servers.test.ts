@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { listRecoveryWindows } from "../../../src/features/backup/archive/archive-chain.ts";
-import { readAofChainCatalog } from "../../../src/features/backup/archive/chain-store.ts";
+import { listRecoveryWindows } from "../../../src/features/archive/archive-chain.ts";
+import { readAofChainCatalog } from "../../../src/features/archive/chain-store.ts";
 import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
 import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";

@@ -11,7 +11,7 @@ import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { createContext } from "../../../engine/context.ts";
 import { getBackupOwnershipFields, type BackupManifest } from "../backup-manifest.ts";
 import { DirectoryBackupStore } from "../store/directory-store.ts";
-import { resolveLatestBackup } from "../restore/latest-backup.ts";
+import { resolveLatestBackup } from "../../restore/latest-backup.ts";
 import {
   readBackupCatalog,
   findBackup,

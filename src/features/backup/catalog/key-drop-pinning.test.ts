@@ -7,7 +7,7 @@ import { createManifestFixture } from "../../../../test/support/backup-manifest.
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 
 import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts";
-import { resolveLatestBackup } from "../restore/latest-backup.ts";
+import { resolveLatestBackup } from "../../restore/latest-backup.ts";
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
 import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { createContext, type Context } from "../../../engine/context.ts";

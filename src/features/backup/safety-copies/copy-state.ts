@@ -1,4 +1,7 @@
-import type { VerifiedCopy } from "./verify-copy.ts";
+import type { CatalogedCopy } from "./copy-catalog.ts";
+
+/** A safety copy, with the key count of each database if it has been loaded. */
+export type VerifiedCopy = CatalogedCopy & { keys?: Record<string, number> };
 
 /** Returns the state of a safety copy. Only one that has just been loaded is `verified`. */
 export function getCopyState({

@@ -6,8 +6,7 @@ import { alignRight, renderTable } from "../../../terminal/table.ts";
 import { escapeControlChars, formatAge } from "../../../terminal/text-format.ts";
 import { formatTotalKeys } from "../backup-manifest.ts";
 import type { SafetyCopyCatalog } from "./copy-catalog.ts";
-import { getCopyState } from "./copy-state.ts";
-import type { VerifiedCopy } from "./verify-copy.ts";
+import { getCopyState, type VerifiedCopy } from "./copy-state.ts";
 
 /** Describes the state of a safety copy, and any sign that it has lost writes. */
 export function formatCopyState(copy: VerifiedCopy, colors: Colors): string {

@@ -20,7 +20,7 @@ import { findExitError } from "../../../runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import type { Workspace } from "../../../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
-import { selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
+import { selectSharedDataLoadingSettings } from "./load-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import {
   spawnScratchProcess,

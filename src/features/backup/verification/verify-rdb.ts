@@ -21,7 +21,7 @@ import {
 } from "../backup-manifest.ts";
 import { STREAM_CHUNK_BYTES, computeStreamSha256 } from "../encoding/checksum-stream.ts";
 import { getReplicationOffset, parseKeyCounts, type RdbSnapshotMetadata } from "../rdb-snapshot.ts";
-import { selectDataLoadingSettings, selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
+import { selectDataLoadingSettings, selectSharedDataLoadingSettings } from "./load-settings.ts";
 import type { BackupJob, StoredSnapshot } from "../store-snapshot.ts";
 import { parseKeyDigest, buildKeyDigestCommand, type KeyDigest } from "./key-digest.ts";
 import { InsufficientMemoryError } from "./scratch-memory.ts";

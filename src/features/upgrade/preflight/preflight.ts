@@ -20,7 +20,7 @@ import { readReplicationErrorBaseline } from "../../../engine/actions/replicatio
 import { withScratchServer } from "../../backup/verification/scratch-server.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { NO_COMMAND, parseClientList, parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
-import { getDatabaseCount, selectDataLoadingSettings } from "../../backup/restore/load-settings.ts";
+import { getDatabaseCount, selectDataLoadingSettings } from "../../backup/verification/load-settings.ts";
 import {
   buildPreflightReport,
   type Migration,

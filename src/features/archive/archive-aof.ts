@@ -1,0 +1,451 @@
+import { describeError, VedetteError } from "../../base/errors.ts";
+import type { RedisNode } from "../../config/topology.ts";
+import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../backup/catalog/backup-ownership.ts";
+import { assertStorePresent } from "../backup/catalog/missing-store.ts";
+import { chooseBackupSourceNode } from "../backup/backup-source.ts";
+import { isStoreUnreachableError } from "../backup/store/s3/s3-errors.ts";
+import type { BackupStore } from "../backup/store/backup-store.ts";
+import { withNodeConnection, withTaskLock, type Context } from "../../engine/context.ts";
+import {
+  assertArchiveEnabled,
+  createArchiveRunContext,
+  toArchiveRunResult,
+  type AofArchiveRunResult,
+} from "./archive-run.ts";
+import {
+  createAofChainFromBase,
+  extendAofChain,
+  getCurrentBase,
+  getEndBeforeNextFile,
+  withRecordedDelays,
+  type AofArchiveRunContext,
+} from "./extend-chain.ts";
+import {
+  getAofChainBytes,
+  getLastArchivedFile,
+  listArchiveGaps,
+  listChainWindows,
+  withoutFutureTimes,
+  type ArchiveChain,
+  type RecoveryWindow,
+} from "./archive-chain.ts";
+import { getCurrentDelayMs } from "./delay-decision.ts";
+import {
+  readAofChainCatalog,
+  readAofChainManifest,
+  updateAofChainManifest,
+  writeAofChainManifest,
+} from "./chain-store.ts";
+import {
+  AofDisabledError,
+  getLastArchivedCommandTime,
+  getRecoverableUntil,
+  hasReconnected,
+  findReasonToCloseAofChain,
+  findReasonToSwitchArchiveNode,
+  type AofStatus,
+  requestAofRewrite,
+  readAofLocation,
+  readAofStatus,
+} from "./aof-status.ts";
+import {
+  AOF_ARCHIVE_POSITION_RECORD,
+  REPLICATION_DELAYS_RECORD,
+  type AofArchivePosition,
+  type AofArchiveState,
+  type ReplacedAofChain,
+} from "../../state/state-records.ts";
+import { checkNotDiverged } from "../../cluster/divergence.ts";
+import { recordIncident } from "../../state/incident-record.ts";
+import { findEncodingChange } from "./encoding-policy.ts";
+import { deleteExpiredChains } from "./expire-chains.ts";
+import { listGapIncidents } from "./gap-policy.ts";
+import { releaseArchivedFiles, releaseStoredFiles } from "./held-files.ts";
+import { decideRollover } from "./rollover-policy.ts";
+import { StoreFullError } from "../backup/store/store-space.ts";
+import {
+  continueAfterRecord,
+  isStoreFailure,
+  listChainSources,
+  startChain,
+  type ChainStart,
+} from "./start-chain.ts";
+import { isFutureTimestamp } from "../../base/future-timestamp.ts";
+import { queryInfo } from "../../redis/connection.ts";
+
+/** How long the archived node may be behind the master before another node takes over, in ms. */
+const MAX_SOURCE_DELAY_MS = 15_000;
+
+const EMPTY_STATE: AofArchiveState = {
+  node: null,
+  at: 0,
+  restorableUntil: null,
+  error: null,
+  chain: null,
+  position: null,
+  replacedChains: [],
+};
+
+/**
+ * Archives the data that was appended to one node's AOF since the previous run.
+ *
+ * Each run either extends the active chain or starts a new one. If a run is killed, the next one redoes its
+ * work: a stored file counts only once the chain's manifest lists it. A chain ends only on evidence that its node
+ * cannot continue it, never because the node does not respond.
+ */
+export async function archiveAof(
+  ctx: Context,
+  store: BackupStore,
+  signal: AbortSignal,
+): Promise<AofArchiveRunResult> {
+  const { runtime, clock } = ctx;
+  assertArchiveEnabled(ctx);
+  return withTaskLock(ctx, "archive", async () => {
+    try {
+      const job = await createArchiveRunContext(ctx, store, signal);
+      await assertStorePresent(ctx, store, job.action);
+      const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
+      const waiting = await finishReplacedChains(job, record.replacedChains);
+      const pass = await runArchivePass(job, record);
+      const { chain, addedBytes, newChainReason, position, replaced } = pass;
+      const { id, node, from, until } = chain;
+      const replacedChains = replaced === undefined ? waiting : [...waiting, replaced];
+      const restorableUntil = listChainWindows(chain).at(-1)?.until ?? record.restorableUntil;
+      const error = restorableUntil === until ? null : `${node} is behind its master`;
+      const hasChainChanged =
+        newChainReason !== null ||
+        pass.hasNewWindow === true ||
+        waiting.length < record.replacedChains.length;
+      const gaps = hasChainChanged ? await cleanUpArchive(job, id, replacedChains) : [];
+      // Another node or host may have provided that time.
+      const isLosingFiles = pass.hasMissingFile === true && gaps.some((gap) => gap.until >= from);
+      const state = { node, restorableUntil, error, isLosingFiles, chain: id, position, replacedChains };
+      await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, {
+        ...state,
+        location: store.location,
+        at: clock.now(),
+      });
+      await releaseOnAllNodes(job, chain, state);
+      return toArchiveRunResult(store, chain, { addedBytes, newChainReason });
+    } catch (error) {
+      const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
+      if (!signal.aborted)
+        await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, {
+          ...record,
+          at: clock.now(),
+          error: describeError(error),
+          isStoreFailing: isStoreFailure(error),
+        });
+      // No chain can start in a full store, so only this makes a shorter retention take effect.
+      if (error instanceof StoreFullError) {
+        const openChains = [record.chain ?? [], record.replacedChains.map(({ id }) => id)].flat();
+        await deleteExpiredChains({ ctx, store, origin: await getClusterBackupOrigin(ctx) }, openChains);
+      }
+      throw error;
+    }
+  });
+}
+
+type ArchivePassResult = Pick<AofArchiveRunResult, "addedBytes" | "newChainReason"> & {
+  chain: ArchiveChain;
+  position: AofArchivePosition;
+  /** The previously active chain, if its node may still provide more of it. */
+  replaced?: ReplacedAofChain;
+  /** True if the chain can restore a new time range after a delay. */
+  hasNewWindow?: boolean;
+  /** True if the previous chain ended because its node no longer had the next file. */
+  hasMissingFile?: boolean;
+};
+
+/** Deletes the expired chains, records an incident for each long gap between the others, and returns all gaps. */
+async function cleanUpArchive(
+  job: AofArchiveRunContext,
+  activeId: string,
+  replacedChains: readonly ReplacedAofChain[],
+): Promise<RecoveryWindow[]> {
+  const { topology, runtime, clock } = job.ctx;
+  const remaining = await deleteExpiredChains(job, [activeId, ...replacedChains.map(({ id }) => id)]);
+  const gaps = listArchiveGaps(remaining, clock.now());
+  for (const incident of listGapIncidents(topology.backup, gaps, replacedChains, clock.now()))
+    await recordIncident(runtime.store, incident, { kind: "archive-gap", by: "vedette backup archive" });
+  return gaps;
+}
+
+/** Releases the held files that neither an open chain nor a new one would need. A failure leaves them to the next run. */
+async function releaseOnAllNodes(
+  { ctx, snapshot, action }: AofArchiveRunContext,
+  chain: ArchiveChain,
+  { restorableUntil, replacedChains }: Pick<AofArchiveState, "restorableUntil" | "replacedChains">,
+): Promise<void> {
+  const isReachable = ({ id }: RedisNode) =>
+    snapshot.nodes.some((each) => each.node === id && each.state === "up" && each.isProcessUnknown !== true);
+  const release = (node: RedisNode) =>
+    releaseArchivedFiles(ctx, node, action, {
+      archivedUntil: restorableUntil ?? 0,
+      neededFiles: node.id === chain.node ? [getLastArchivedFile(chain) ?? ""] : [],
+    }).catch((error: unknown) =>
+      ctx.report(`could not update the held files of ${node.id}: ${describeError(error)}`),
+    );
+  const nodes = ctx.topology.redis.nodes.filter(({ id }) => !replacedChains.some(({ node }) => node === id));
+  await Promise.all(nodes.filter(isReachable).map(release));
+}
+
+async function runArchivePass(
+  job: AofArchiveRunContext,
+  record: AofArchiveState,
+): Promise<ArchivePassResult> {
+  const { ctx, snapshot } = job;
+  const active = record.chain === null ? null : await readActiveChain(job, record.chain);
+  if (record.position === null || active === null || active.ended !== null)
+    return startFreshChain(job, continueAfterRecord(job, record, "there is no active chain"));
+  const node = ctx.topology.redis.nodes.find(({ id }) => id === active.node);
+  const switchReason =
+    findReasonToSwitchArchiveNode(snapshot, active.node) ?? (await findLagReason(job, active.node));
+  if (node === undefined)
+    return closeAndRestartChain(job, active, `${active.node} is no longer part of the cluster`);
+  if (await wasClockSetBack(job, node, active)) return restartAfterClockChange(job);
+  const { position } = record;
+  // The chain stays active if no other node can take over.
+  const switchNode = async (
+    last: ArchiveChain,
+    reason: string,
+    start?: ChainStart,
+  ): Promise<ArchivePassResult> => {
+    const next = await startFreshChain(job, start ?? { reason, avoidedNode: node.id, archivingSince: 0 });
+    const neededUntil = next.chain.from;
+    if (neededUntil > last.until)
+      return { ...next, replaced: { id: active.id, node: node.id, position, neededUntil, reason } };
+    await closeChain(job, last, reason);
+    return next;
+  };
+  // The new part of a diverged replica's AOF is not archived.
+  const status = snapshot.nodes.find((each) => each.node === node.id);
+  const divergence = status === undefined ? null : checkNotDiverged(status);
+  if (divergence !== null) return closeAndRestartChain(job, active, divergence.reason);
+  if (switchReason !== null && !isNodeUp(job, node.id)) return switchNode(active, switchReason);
+  const outcome = await continueChain(job, node, active, position);
+  if ("endReason" in outcome) return closeAndRestartChain(job, active, outcome.endReason);
+  const { chain: updated, aofStatus, isComplete } = outcome;
+  await updateAofChainManifest(job.store, updated);
+  if (!isComplete) {
+    const reason = `${node.id} no longer has the AOF file that continues the chain`;
+    return { ...(await closeAndRestartChain(job, updated, reason)), hasMissingFile: true };
+  }
+  const gap = await findGapToFill(job, updated, record.restorableUntil ?? active.until);
+  if (gap !== null) return switchNode(updated, gap.reason, gap);
+  if (switchReason !== null) return switchNode(updated, switchReason);
+  const rollover = decideRollover(updated, aofStatus, snapshot.observedAt);
+  if (rollover.action === "start-chain") return rollOverChain(job, node, outcome, rollover.reason);
+  if (rollover.action === "rewrite") await requestAofRewrite(ctx, node, job.action);
+  return {
+    chain: updated,
+    addedBytes: getAofChainBytes(updated) - getAofChainBytes(active),
+    newChainReason: null,
+    position: aofStatus.position,
+    hasNewWindow: listChainWindows(updated).length !== listChainWindows(active).length,
+  };
+}
+
+/** Returns true if a chain ends in the future. A node whose clock is still ahead would only write another such chain. */
+async function wasClockSetBack(
+  job: AofArchiveRunContext,
+  node: RedisNode,
+  { until }: ArchiveChain,
+): Promise<boolean> {
+  if (!isFutureTimestamp(until, job.ctx.clock.now())) return false;
+  if (!isNodeUp(job, node.id)) return true;
+  const info = await withNodeConnection(job.ctx, node, (redis) => queryInfo(redis, "server"));
+  return isFutureTimestamp(until, Number(info.get("server")?.get("server_time_usec")) / 1000);
+}
+
+/** Closes all chains that end in the future. The next one needs a rewrite, because the nodes' files have those times too. */
+async function restartAfterClockChange(job: AofArchiveRunContext): Promise<ArchivePassResult> {
+  const { ctx, store, origin } = job;
+  const [reason, now] = ["the clock was set back", ctx.clock.now()];
+  const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
+  for (const chain of own)
+    if (chain.origin?.id === origin?.id && isFutureTimestamp(chain.until, now))
+      await writeAofChainManifest(store, { ...withoutFutureTimes(chain, now), ended: chain.ended ?? reason });
+  return startFreshChain(job, { reason, archivingSince: Infinity });
+}
+
+/** Returns a reason to switch if the node stays behind the master, and the node that would take over does not. */
+async function findLagReason({ ctx, snapshot }: AofArchiveRunContext, id: string): Promise<string | null> {
+  const record = await ctx.runtime.store.read(REPLICATION_DELAYS_RECORD);
+  const getDelayMs = (node: string) => getCurrentDelayMs(record, node, snapshot.observedAt);
+  const next = chooseBackupSourceNode(snapshot)?.node ?? id;
+  return getDelayMs(id) > MAX_SOURCE_DELAY_MS && getDelayMs(next) === 0 ? `${id} is behind its master` : null;
+}
+
+/** Returns how to start a chain on another node if the chain has a long gap after `since` (Unix ms), and that node has most of it. */
+async function findGapToFill(
+  job: AofArchiveRunContext,
+  chain: ArchiveChain,
+  since: number,
+): Promise<ChainStart | null> {
+  const gap = listArchiveGaps([chain], job.ctx.clock.now()).find(
+    ({ from, until }) => until > since && until - from > MAX_SOURCE_DELAY_MS,
+  );
+  if (gap === undefined) return null;
+  const reason = `${chain.node} was behind its master`;
+  const start = { reason, avoidedNode: chain.node, archivingSince: 0, since: gap.from };
+  const [best] = await listChainSources(job, start);
+  return best !== undefined && best.missingMs < (gap.until - gap.from) / 2 ? start : null;
+}
+
+interface ExtendedChain {
+  chain: ArchiveChain;
+  aofStatus: AofStatus;
+  /** True if the chain has reached the node's current incremental file. */
+  isComplete: boolean;
+}
+
+function isNodeUp({ snapshot }: AofArchiveRunContext, id: string): boolean {
+  return snapshot.nodes.some(({ node, state }) => node === id && state === "up");
+}
+
+/**
+ * Stores the new writes of a responding node. Returns the extended chain, whose manifest the caller must write,
+ * or the reason why the chain cannot continue.
+ * @param position the node's replication position when the chain was last extended
+ */
+async function continueChain(
+  job: AofArchiveRunContext,
+  node: RedisNode,
+  chain: ArchiveChain,
+  position: AofArchivePosition,
+): Promise<ExtendedChain | { endReason: string }> {
+  const { ctx, snapshot } = job;
+  const encodingChange = findEncodingChange(chain, ctx.topology.backup);
+  if (encodingChange !== null) return { endReason: encodingChange };
+  const runId = snapshot.nodes.find((each) => each.node === node.id)?.runId ?? null;
+  // Check this before the AOF settings, because a restarted replica disables its AOF until it is in sync.
+  if (runId !== null && runId !== chain.runId) return { endReason: `${node.id} was restarted` };
+  const location = await readAofLocation(ctx, node, job.action).catch((error: unknown) => {
+    if (error instanceof AofDisabledError) return null;
+    throw error;
+  });
+  if (location === null) return { endReason: `${node.id} has disabled its AOF or its timestamps` };
+  // The first attempt also fails if a rewrite ends between its two reads.
+  const aofStatus = (await readAofStatus(ctx, location)) ?? (await readAofStatus(ctx, location));
+  if (aofStatus === null) return { endReason: `${node.id} currently has no complete append-only file` };
+  const endReason = findReasonToCloseAofChain(chain, position, aofStatus);
+  if (endReason !== null) return { endReason };
+  const withEnd = (extended: ArchiveChain, until: number) =>
+    withRecordedDelays(
+      job,
+      { ...extended, until: Math.max(chain.until, until) },
+      chain.until,
+      hasReconnected(position, aofStatus.position),
+    );
+  // A run that works off a backlog keeps its progress if it fails, and frees the node's disk as it goes.
+  const saveProgress = async (extended: ArchiveChain) => {
+    const saved = await withEnd(extended, getEndBeforeNextFile(extended));
+    await updateAofChainManifest(job.store, saved);
+    await releaseStoredFiles(ctx, node, job.action, saved, [aofStatus.base.name]);
+  };
+  const { chain: extended, isComplete } = await extendAofChain(job, chain, aofStatus, location, saveProgress);
+  const until = isComplete ? getRecoverableUntil(snapshot, extended) : getLastArchivedCommandTime(extended);
+  return { chain: await withEnd(extended, until), aofStatus, isComplete };
+}
+
+/**
+ * Extends each replaced chain up to the start of its successor, and closes it. Returns the chains that must wait
+ * for their node, at most until they leave the retention period.
+ */
+async function finishReplacedChains(
+  job: AofArchiveRunContext,
+  replacedChains: readonly ReplacedAofChain[],
+): Promise<ReplacedAofChain[]> {
+  const { topology, clock } = job.ctx;
+  const waiting: ReplacedAofChain[] = [];
+  for (const replaced of replacedChains) {
+    const chain = await readActiveChain(job, replaced.id);
+    if (chain === null || chain.ended !== null) continue;
+    const node = topology.redis.nodes.find(({ id }) => id === chain.node);
+    const close = (last: ArchiveChain) => closeChain(job, last, replaced.reason);
+    if (node === undefined || chain.until < clock.now() - topology.backup.archiveRetentionMs)
+      await close(chain);
+    else if (!isNodeUp(job, node.id)) waiting.push(replaced);
+    else
+      try {
+        const outcome = await continueChain(job, node, chain, replaced.position);
+        if ("endReason" in outcome) await close(chain);
+        else if (!outcome.isComplete || outcome.chain.until >= replaced.neededUntil)
+          await close(outcome.chain);
+        else {
+          await updateAofChainManifest(job.store, outcome.chain);
+          waiting.push(replaced);
+        }
+      } catch (error) {
+        // A problem of this node must not stop the active chain.
+        job.signal.throwIfAborted();
+        job.ctx.report(`could not finish the archive chain ${chain.id}: ${describeError(error)}`);
+        waiting.push(replaced);
+      }
+  }
+  return waiting;
+}
+
+/**
+ * Reads the active chain. If it is unreadable, reports that and returns null so that a new chain can start.
+ * Throws if the store is unreachable.
+ */
+async function readActiveChain(job: AofArchiveRunContext, id: string): Promise<ArchiveChain | null> {
+  try {
+    return toOwnChain(job, await readAofChainManifest(job.store, id));
+  } catch (error) {
+    if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
+    job.ctx.report(
+      `cannot extend the archive chain in ${id}.json, which stays unchanged: ${describeError(error)}`,
+    );
+    return null;
+  }
+}
+
+/**
+ * Returns the chain if it belongs to this cluster, otherwise null. A chain without an origin is treated as
+ * this cluster's. A copied state directory refers to the original cluster's chain, which must not be
+ * extended.
+ */
+function toOwnChain({ origin }: AofArchiveRunContext, recorded: ArchiveChain | null): ArchiveChain | null {
+  if (recorded === null || (recorded.origin !== null && recorded.origin.id !== origin?.id)) return null;
+  return { ...recorded, origin };
+}
+
+/** Closes the old chain, which has all of the node's files, and starts a new one from the current base. */
+async function rollOverChain(
+  job: AofArchiveRunContext,
+  node: RedisNode,
+  { chain: old, aofStatus }: ExtendedChain,
+  reason: string,
+): Promise<ArchivePassResult> {
+  const location = await readAofLocation(job.ctx, node, job.action);
+  const next = await createAofChainFromBase(job, location, aofStatus, getCurrentBase(aofStatus));
+  await updateAofChainManifest(job.store, { ...old, until: Math.max(old.until, next.from), ended: reason });
+  return toNewChainResult(next, reason, aofStatus.position);
+}
+
+/** A delay is detected a few seconds after it begins, so it may reach back into the archived range. */
+async function closeChain(job: AofArchiveRunContext, chain: ArchiveChain, reason: string): Promise<void> {
+  const { delays } = await withRecordedDelays(job, chain, chain.until);
+  await updateAofChainManifest(job.store, { ...chain, delays, ended: reason });
+}
+
+async function closeAndRestartChain(job: AofArchiveRunContext, chain: ArchiveChain, reason: string) {
+  await closeChain(job, chain, reason);
+  return startFreshChain(job, { reason, archivingSince: 0 });
+}
+
+async function startFreshChain(job: AofArchiveRunContext, start: ChainStart): Promise<ArchivePassResult> {
+  const { chain, position } = await startChain(job, start);
+  return toNewChainResult(chain, start.reason, position);
+}
+
+function toNewChainResult(
+  chain: ArchiveChain,
+  reason: string,
+  position: AofArchivePosition,
+): ArchivePassResult {
+  return { chain, addedBytes: getAofChainBytes(chain), newChainReason: reason, position };
+}

@@ -1,0 +1,89 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
+import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
+import { readBackupCatalog } from "../backup/catalog/backup-catalog.ts";
+import { groupBackupsByOriginCluster, toForeignBackupsJson } from "../backup/catalog/backup-ownership.ts";
+import { getBackupOwnershipFields, toBackupListJson } from "../backup/backup-manifest.ts";
+import { toArchiveJson } from "../archive/archive-origins.ts";
+import { tryIncludeHiddenBackups } from "../backup/store/backup-store.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { printJson } from "../../terminal/io.ts";
+import { openBackupContext } from "../backup/open-backups.ts";
+import { summarizeArchive } from "../archive/archive-summary.ts";
+import { renderArchiveSummary, renderRestorableTimeRanges } from "../archive/render-archive.ts";
+import { renderBackupTable, renderForeignBackupsSection } from "../backup/render-backups.ts";
+import { readSafetyCopyCatalog } from "../backup/safety-copies/copy-catalog.ts";
+import { renderSafetyCopiesSection } from "../backup/safety-copies/render-copies.ts";
+import { toSafetyCopyJson } from "../backup/safety-copies/copy-state.ts";
+import { isStoreMissing } from "../backup/catalog/missing-store.ts";
+
+/** The start of the names of all backups and chains. It leaves out the many versions of the heartbeat files. */
+export const ALL_PREFIXES = ["chain-", "dump-"];
+
+/**
+ * Implements `vedette backup list`: lists this cluster's backups, archive and safety copies, and the backups of other
+ * clusters in the same store.
+ */
+export async function runBackupListCommand({ io, options }: Invocation): Promise<number> {
+  const { ctx, owner, ...opened } = await openBackupContext(io, options);
+  const store =
+    options.skipHidden === true
+      ? opened.store
+      : await tryIncludeHiddenBackups(opened.store, ALL_PREFIXES, ctx.report);
+  if (await isStoreMissing(ctx, opened.store))
+    io.log(
+      `warning: ${store.location} has none of the files that this cluster has stored there; is its disk mounted?`,
+    );
+  const { backups, others, unreadable, orphanedFiles, hidden } = await readBackupCatalog(store, owner);
+  const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
+  const hiddenBackups = backups.filter(({ id }) => hidden.has(id));
+  const { own, ...archiveCatalog } = await readAofChainCatalog(store, owner);
+  const chains = own.filter(({ id }) => !archiveCatalog.hidden.has(id));
+  const hiddenChains = own.filter(({ id }) => archiveCatalog.hidden.has(id));
+  const foreignBackups = groupBackupsByOriginCluster([
+    ...others.map(getBackupOwnershipFields),
+    ...archiveCatalog.others.map(keptOfChain),
+  ]);
+  // The supervisor and the console poll with --skip-hidden, and listing copies runs commands in each container.
+  const safetyCopies = options.skipHidden === true ? null : await readSafetyCopyCatalog(ctx);
+  const now = ctx.clock.now();
+  const summary = summarizeArchive(chains, ctx.topology.backup.archiveRetentionMs, now);
+  if (options.json)
+    printJson(io, {
+      ...toBackupListJson(visibleBackups, store.location),
+      cluster: ctx.topology.name,
+      archive: { ...toArchiveJson(owner, chains), ...summary },
+      hidden: toBackupListJson(hiddenBackups, store.location).backups,
+      hiddenArchive: toArchiveJson(owner, hiddenChains),
+      others: toForeignBackupsJson(foreignBackups),
+      otherArchives: toArchiveJson(owner, archiveCatalog.others),
+      unreadable: [...unreadable, ...archiveCatalog.unreadable],
+      safetyCopies: safetyCopies?.copies.map(toSafetyCopyJson) ?? null,
+      unreadableNodes: safetyCopies?.unknown ?? null,
+    });
+  else {
+    io.out(
+      renderBackupTable(
+        backups,
+        store.location,
+        now,
+        io.colors,
+        [...unreadable, ...archiveCatalog.unreadable],
+        hidden,
+      ) +
+        renderRestorableTimeRanges(owner, chains) +
+        (chains.length === 0 ? "" : renderArchiveSummary(summary)) +
+        renderRestorableTimeRanges(owner, hiddenChains, "behind delete markers") +
+        renderForeignBackupsSection(foreignBackups, now) +
+        renderRestorableTimeRanges(owner, archiveCatalog.others, "in the archives of other clusters") +
+        (safetyCopies === null ? "" : renderSafetyCopiesSection(safetyCopies, now, io.colors)),
+    );
+    if (hiddenBackups.length > 0)
+      io.log(
+        `hidden: the backup is behind an S3 delete marker; ${formatAdvice(vedette`restore ID`)} works until the bucket expires that version`,
+      );
+    if (orphanedFiles.length > 0)
+      io.log(`files that do not belong to any backup: ${orphanedFiles.join(", ")}`);
+  }
+  return 0;
+}

@@ -1,0 +1,262 @@
+import { createReadStream } from "node:fs";
+import { stat, cp, lstat, readdir, realpath } from "node:fs/promises";
+import { join, dirname, basename, resolve } from "node:path";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
+import { createRefusalError, VedetteError, describeError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { queryInfo } from "../../redis/connection.ts";
+import { getStatsInfo } from "../../redis/info.ts";
+import { parseTimestamp } from "../../terminal/time-options.ts";
+import {
+  findAofChainsCoveringTime,
+  listAofChainFiles,
+  formatWindow,
+  type ArchiveChain,
+} from "../archive/archive-chain.ts";
+import {
+  adviseOnArchiveTime,
+  findOverlappingImportWarning,
+  selectChainsForTime,
+} from "../archive/archive-origins.ts";
+import { readAofChainCatalog } from "../archive/chain-store.ts";
+import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
+import { findBackup, includeHiddenBackup } from "../backup/catalog/backup-catalog.ts";
+import { formatOriginName, selectRestoreCandidates } from "../backup/catalog/backup-ownership.ts";
+import { decodeBackupStream, parseEncodingSuffix } from "../backup/encoding/backup-encoding.ts";
+import { STREAM_CHUNK_BYTES, ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-stream.ts";
+import { getUsableLocalBytes } from "../backup/free-space.ts";
+import { isSafetyCopyId } from "../backup/safety-copies/copy-catalog.ts";
+import { DamagedCopyError, fetchSafetyCopy } from "./fetch-copy.ts";
+import { tryIncludeHiddenBackups, type BackupStore } from "../backup/store/backup-store.ts";
+import { fetchRdb } from "../backup/verification/fetch-rdb.ts";
+import { DataLoadRejectedError, withScratchServer } from "../backup/verification/scratch-server.ts";
+import {
+  selectSharedDataLoadingSettings,
+  selectAofCommandRenames,
+} from "../backup/verification/load-settings.ts";
+import { isRestorePath, type FetchedRdb, type RestoreSourceRequest } from "./restore-source.ts";
+import { formatLocalHostSuffix } from "../../config/topology.ts";
+import { assertRdbHeader } from "./unsupported-formats.ts";
+
+/** The `databases` setting of a scratch server that loads a file with unknown contents. */
+export const SCRATCH_DATABASE_COUNT = 1024;
+
+/** The commands that are sent to a scratch server after it has loaded an AOF. They never appear in an AOF. */
+const LOADER_COMMANDS = ["INFO", "SAVE"];
+
+/** Timeout for `SAVE` on a scratch server. It is very long because `SAVE` reports no progress. */
+export const SCRATCH_SAVE_TIMEOUT_MS = 24 * 3_600_000;
+
+/** Fetches the data for a restore to an RDB file in the request's directory. The caller must check that it loads. */
+export async function fetchRestoreRdb(request: RestoreSourceRequest): Promise<FetchedRdb> {
+  const time = parseRestoreTime(request.source);
+  if (time !== null) return fetchFromArchive(request, time);
+  if (isSafetyCopyId(request.source)) return fetchFromSafetyCopy(request);
+  if (!isRestorePath(request.source)) return fetchFromBackup(request);
+  const path = resolve(request.cwd, request.source);
+  return { source: path, storeLocation: null, rdb: await convertToRdb(request, path), manifest: null };
+}
+
+/**
+ * Parses a point in time in the format of the restore record (`2026-01-31T12:00:03Z`) to Unix ms. Returns
+ * null for any other text.
+ */
+function parseRestoreTime(source: string): number | null {
+  return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(source) ? (parseTimestamp(source)?.time ?? null) : null;
+}
+
+/** Fetches a backup from the store, and compares its checksums with its manifest. */
+async function fetchFromBackup(request: RestoreSourceRequest): Promise<FetchedRdb> {
+  const { ctx, owner, source, identities, dir, action, signal } = request;
+  const { store } = await includeHiddenBackup(request, source, ctx.report);
+  const manifest = await findBackup({ store, owner }, source, action);
+  const rdb = join(dir, "dump.rdb");
+  const onBytes = (done: number) => request.onBytes(done, manifest.bytes);
+  await fetchRdb({ store, manifest, identities, action, signal, onBytes }, rdb);
+  return { source: manifest.id, storeLocation: store.location, rdb, manifest };
+}
+
+async function fetchFromSafetyCopy(request: RestoreSourceRequest): Promise<FetchedRdb> {
+  const { source, action, dir } = request;
+  const { path, ...findings } = await fetchSafetyCopy(request);
+  const rdb = join(dir, "dump.rdb");
+  if (path !== rdb) await convertAofToRdb(request, path, rdb);
+  else
+    await assertRdbHeader(action, rdb).catch(() => {
+      throw new DamagedCopyError(action, ["its data file is not an RDB file"], false);
+    });
+  return { source, storeLocation: null, rdb, manifest: null, ...findings };
+}
+
+/** Rebuilds the cluster's data at a point in time (Unix ms) from the AOF archive. */
+async function fetchFromArchive(request: RestoreSourceRequest, time: number): Promise<FetchedRdb> {
+  const { owner, action } = request;
+  const store = await includeHiddenChains(request, time);
+  const catalog = await readAofChainCatalog(store, owner);
+  const chains = selectRestoreCandidates(owner, catalog.own, catalog.others);
+  const covering = selectChainsForTime(owner, chains, time);
+  const next = adviseOnArchiveTime(owner, { restorable: chains, others: catalog.others }, time);
+  // The time range and the owner of such a chain are unknown.
+  const inNewerFormat = catalog.unreadable.find(({ isNewerFormat }) => isNewerFormat);
+  if (inNewerFormat !== undefined) {
+    const problem = `a chain in ${store.location} that may cover the requested time cannot be read: ${inNewerFormat.reason}`;
+    if (covering.length === 0)
+      throw createRefusalError(
+        `${action}: ${problem}`,
+        advise`upgrade Vedette to the version that wrote it, or choose a time or a backup from ${vedette`backup list`}`,
+      );
+    request.ctx.report(`warning: ${problem}; using another chain that covers it`, { level: "warn" });
+  }
+  if (covering.length === 0) {
+    const problem =
+      chains.length === 0
+        ? `${store.location} has no AOF archive of this cluster`
+        : `the archive in ${store.location} does not cover the requested time`;
+    const [unreadable] = catalog.unreadable;
+    const detail = unreadable === undefined ? "" : `; a chain cannot be read: ${unreadable.reason}`;
+    throw new VedetteError(`${action}: ${problem}${detail}`, { next });
+  }
+  const warning = findOverlappingImportWarning(owner, chains, time);
+  if (warning !== null) request.ctx.report(`warning: ${formatAdvice(warning)}`, { level: "warn" });
+  const path = await rebuildFromFirstUsableChain({ ...request, store }, covering, time);
+  return {
+    source: request.source,
+    storeLocation: store.location,
+    rdb: await convertToRdb(request, path),
+    manifest: null,
+    // A replacement cluster has archived its empty data set since it started.
+    warningIfEmpty: `warning: the archive has no keys at that time; ${formatAdvice(next)}`,
+  };
+}
+
+/**
+ * Returns a store that includes hidden archive files, but only if the visible files do not cover `time`.
+ * Listing them is expensive, because an archive can have millions of object versions.
+ */
+async function includeHiddenChains(
+  { ctx, store, owner }: RestoreSourceRequest,
+  time: number,
+): Promise<BackupStore> {
+  if (store.includeHidden === undefined) return store;
+  const { own, others } = await readAofChainCatalog(store, owner);
+  const visible = new Set((await store.list()).map(({ name }) => name));
+  const isComplete = (chain: ArchiveChain) => listAofChainFiles(chain).every((file) => visible.has(file));
+  if (findAofChainsCoveringTime(selectRestoreCandidates(owner, own, others), time).some(isComplete))
+    return store;
+  return tryIncludeHiddenBackups(store, ["chain-"], ctx.report);
+}
+
+/**
+ * Tries each chain in turn and returns the path of the first successful rebuild, so that a damaged or forged
+ * chain cannot mask an intact one that covers the same time.
+ */
+async function rebuildFromFirstUsableChain(
+  request: RestoreSourceRequest,
+  chains: readonly ArchiveChain[],
+  time: number,
+): Promise<string> {
+  const { ctx, signal } = request;
+  let firstError: unknown = null;
+  for (const chain of chains) {
+    ctx.report(`reading archive chain ${chain.id} (from ${chain.node} of ${formatOriginName(chain)})`);
+    const unobserved = chain.unobserved.find(({ from, until }) => from <= time && time <= until);
+    if (unobserved !== undefined)
+      ctx.report(
+        `warning: no supervisor observed ${chain.node} from ${formatWindow(unobserved)}; if it was behind its master, the restored data is older than the requested time`,
+        { level: "warn" },
+      );
+    try {
+      return await rebuildAofDirectory(request, chain, time);
+    } catch (error) {
+      signal.throwIfAborted();
+      firstError ??= error;
+      if (chain !== chains.at(-1))
+        ctx.report(`${describeError(error)}; trying another archive chain that covers the requested time`);
+    }
+  }
+  throw firstError;
+}
+
+/** Converts an RDB file or an AOF directory, which may come from any Redis server, to an RDB file and returns its path. */
+async function convertToRdb(request: RestoreSourceRequest, path: string): Promise<string> {
+  const { ctx, action, dir } = request;
+  const stats = await stat(path).catch((cause: unknown) => {
+    throw new VedetteError(`${action}: reading ${path}${formatLocalHostSuffix(ctx.topology)}`, {
+      cause,
+    });
+  });
+  const rdb = join(dir, "dump.rdb");
+  if (stats.isDirectory()) await convertAofToRdb(request, path, rdb);
+  else await unpackRdbFile(request, path, rdb);
+  await assertRdbHeader(action, rdb);
+  return rdb;
+}
+
+/**
+ * Copies an RDB file to `rdb`. A `.gz` or `.age` extension means that it is compressed or encrypted like a
+ * backup, and must be unpacked.
+ */
+async function unpackRdbFile(
+  { action, signal, identities }: RestoreSourceRequest,
+  path: string,
+  rdb: string,
+): Promise<void> {
+  try {
+    // Read the limit first: a stream that fails before it has a reader crashes the process.
+    const maxBytes = await getUsableLocalBytes(dirname(rdb));
+    const plain = await decodeBackupStream(
+      createReadStream(path, { highWaterMark: STREAM_CHUNK_BYTES }),
+      parseEncodingSuffix(path),
+      identities,
+    );
+    const sizeLimited = pipeWithCleanup(plain, new ChecksumStream(() => {}, maxBytes));
+    await writeStreamToFile(sizeLimited, rdb, { flags: "wx", signal });
+  } catch (error) {
+    signal.throwIfAborted();
+    if (error instanceof VedetteError) throw error;
+    throw new VedetteError(`${action}: reading ${path}: ${describeError(error)}`, { cause: error });
+  }
+}
+
+/** Loads an AOF directory on a scratch server and saves the data as an RDB. */
+async function convertAofToRdb(
+  { ctx, action, signal, dir, force }: RestoreSourceRequest,
+  path: string,
+  rdb: string,
+): Promise<void> {
+  const manifest = (await readdir(path)).find((each) => each.endsWith(".manifest"));
+  if (manifest === undefined)
+    throw new VedetteError(`${action}: ${path} does not contain an AOF manifest`, {
+      next: "pass the path of a dump.rdb, or of an appendonlydir from Redis 7 or later",
+    });
+  const name = basename(path);
+  // Work on a copy without symlinks: the server may truncate the AOF or write a new base, and through a
+  // symlink it could overwrite any file that Vedette can write.
+  const isNotSymlink = async (file: string) => !(await lstat(file)).isSymbolicLink();
+  if (path !== join(dir, name))
+    await cp(await realpath(path), join(dir, name), { recursive: true, filter: isNotSymlink });
+  const { nodes } = ctx.topology.redis;
+  const scratchOptions = {
+    rdb,
+    databases: SCRATCH_DATABASE_COUNT,
+    action: `${action}: reading ${path}`,
+    signal,
+    appendOnly: { dir: name, file: manifest.replace(/\.manifest$/, ""), commands: LOADER_COMMANDS },
+    savesRdb: true,
+    settings: [
+      ...selectSharedDataLoadingSettings(nodes),
+      ...selectAofCommandRenames(nodes[0].directives, LOADER_COMMANDS),
+    ],
+  };
+  await withScratchServer(ctx, scratchOptions, async (redis) => {
+    // Redis skips a command that fails, such as one with an option of a newer version.
+    const { rejectedCommands } = getStatsInfo(await queryInfo(redis, "stats"));
+    if (rejectedCommands && !force)
+      throw new DataLoadRejectedError(
+        `${scratchOptions.action}: the cluster's server has rejected ${rejectedCommands} of the commands in the AOF, so the data would be incomplete`,
+        { next: "restore it with the server version that wrote it, or add --force to restore the rest" },
+      );
+    await redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE");
+  });
+}

@@ -1,0 +1,211 @@
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
+import { describeError, VedetteError } from "../../../base/errors.ts";
+import { formatBytes } from "../../../base/units.ts";
+import { queryInfo, type RedisCommand, type RedisConnection } from "../../../redis/connection.ts";
+import { getReplicationInfo } from "../../../redis/info.ts";
+import { RedisError } from "../../../redis/redis-error.ts";
+import { parseKeyCounts } from "../../backup/rdb-snapshot.ts";
+import { COPY_MODES, getCopyListName, type CopyMode, type KeyJob } from "./compare-keys.ts";
+import {
+  BATCH_BYTES,
+  BATCH_KEYS,
+  describeSourceKeys,
+  dumpSourceKeys,
+  formatKeyName,
+  groupBySize,
+  MAX_KEY_BYTES,
+  readMasterMemory,
+  sendBatch,
+  sendBatchOrThrow,
+  type StoredKey,
+} from "./key-batches.ts";
+import { countFittingKeys } from "./memory-policy.ts";
+
+/** What happened to the keys that a plan selected. The counts add up to that number. */
+export interface KeyCopyOutcome {
+  /** Missing keys that were copied. */
+  created: number;
+  overwritten: number;
+  /** Missing keys that a client has created since the plan. They keep the client's value. */
+  createdByClients: number;
+  /** Keys that have expired since the plan. */
+  expired: number;
+  /** Keys that are too large, or that the master has rejected. `failures` has the first ones. */
+  failed: number;
+  failures: { db: number; key: string; reason: string }[];
+  /** Keys that were not copied because the copy stopped. After a lost connection, the master may have up to one batch of them. */
+  remaining: number;
+  stopped: { cause: "memory" | "failover" | "interrupted" | "error"; message: string } | null;
+}
+
+const MAX_LISTED_FAILURES = 10;
+/** How long the copy waits for a replica to acknowledge a batch, in ms. */
+const REPLICATION_TIMEOUT_MS = 30_000;
+/** How long the copy waits for the other replicas at its end, in ms. */
+const FINAL_WAIT_MS = 5_000;
+
+class MasterFullError extends VedetteError {}
+
+/** Returns the outcome before the first key is copied. */
+export function createEmptyOutcome(remaining: number): KeyCopyOutcome {
+  const counts = { created: 0, overwritten: 0, createdByClients: 0, expired: 0, failed: 0 };
+  return { ...counts, failures: [], remaining, stopped: null };
+}
+
+/**
+ * Copies the keys that `compareKeys` has listed to the master, with their expiry times. Each key is written atomically.
+ * Never throws: the outcome says why the copy stopped, and what it had done by then.
+ *
+ * @param total the number of listed keys
+ */
+export async function copyKeys(
+  job: KeyJob,
+  master: RedisConnection,
+  databases: readonly number[],
+  total: number,
+): Promise<KeyCopyOutcome> {
+  const outcome = createEmptyOutcome(total);
+  try {
+    const { replicas } = getReplicationInfo(await queryInfo(master, "replication"));
+    const replicaCount = replicas.filter(({ state }) => state === "online").length;
+    for (const mode of COPY_MODES)
+      for (const db of databases)
+        for await (const names of readCopyList(job, db, mode)) {
+          await copyBatch({ job, master, db, mode, outcome, hasReplicas: replicaCount > 0 }, names);
+          job.onProgress(total - outcome.remaining, total);
+        }
+    await waitForReplicas(master, replicaCount, FINAL_WAIT_MS);
+  } catch (error) {
+    master.abort(); // a batch that has timed out must not arrive later
+    const isFull = error instanceof MasterFullError || (error instanceof RedisError && error.reply === "OOM");
+    outcome.stopped = job.signal.aborted
+      ? { cause: "interrupted", message: "the command was interrupted" }
+      : { cause: isFull ? "memory" : "error", message: describeError(error) };
+  }
+  return outcome;
+}
+
+/** Yields batches of the listed keys. The scratch server has their database selected. */
+async function* readCopyList({ source }: KeyJob, db: number, mode: CopyMode): AsyncGenerator<Buffer[]> {
+  for (let start = 0; ; start += BATCH_KEYS) {
+    const [, names] = await sendBatchOrThrow(source.scratch, [
+      ["SELECT", source.workDb],
+      ["LRANGE", getCopyListName(db, mode), start, start + BATCH_KEYS - 1],
+      ["SELECT", db],
+    ]);
+    if (!Array.isArray(names) || names.length === 0) return;
+    yield names as Buffer[];
+  }
+}
+
+interface BatchTarget {
+  job: KeyJob;
+  master: RedisConnection;
+  db: number;
+  mode: CopyMode;
+  outcome: KeyCopyOutcome;
+  hasReplicas: boolean;
+}
+
+type DumpedKey = StoredKey & { payload: Buffer; transferBytes: number };
+
+async function copyBatch(target: BatchTarget, names: readonly Buffer[]): Promise<void> {
+  const { job, master, db, outcome } = target;
+  const { scratch } = job.source;
+  await master.call("SELECT", db);
+  const keys = await describeSourceKeys(scratch, names);
+  countKeys(outcome, "expired", names.length - keys.length);
+  for (const { name, memoryBytes } of keys.filter((key) => key.memoryBytes > MAX_KEY_BYTES))
+    recordFailure(
+      target,
+      name,
+      `it takes ${formatBytes(memoryBytes)}, and the limit is ${formatBytes(MAX_KEY_BYTES)}`,
+    );
+  for (const group of groupBySize(
+    keys.filter((key) => key.memoryBytes <= MAX_KEY_BYTES),
+    BATCH_BYTES,
+  )) {
+    const payloads = await dumpSourceKeys(
+      scratch,
+      group.map(({ name }) => name),
+    );
+    const pending = group.flatMap((key, i): DumpedKey[] => {
+      const payload = payloads[i];
+      return Buffer.isBuffer(payload)
+        ? [{ ...key, payload, transferBytes: key.name.length + payload.length }]
+        : [];
+    });
+    countKeys(outcome, "expired", group.length - pending.length);
+    while (pending.length > 0) {
+      job.signal.throwIfAborted();
+      await writeKeys(target, pending.splice(0, await requireRoom(target, pending)));
+    }
+  }
+}
+
+/** Returns how many of the keys fit into the master now. Throws if not even the first one does. */
+async function requireRoom({ master, db }: BatchTarget, keys: readonly DumpedKey[]): Promise<number> {
+  const counts = parseKeyCounts(await queryInfo(master, "keyspace"));
+  const database = { keys: counts.keys[`db${db}`] ?? 0, expires: counts.expires[`db${db}`] ?? 0 };
+  const memory = await readMasterMemory(master);
+  const count = countFittingKeys(memory, database, keys);
+  if (count > 0) return count;
+  throw new MasterFullError(
+    `the master uses ${formatBytes(memory.usedBytes)} of its maxmemory of ${formatBytes(memory.maxBytes)}, which leaves no room for the next key (${formatBytes(keys[0]?.memoryBytes ?? 0)})`,
+  );
+}
+
+async function writeKeys(target: BatchTarget, keys: readonly DumpedKey[]): Promise<void> {
+  const { master, mode, outcome, hasReplicas } = target;
+  const flags = mode === "replace" ? ["ABSTTL", "REPLACE"] : ["ABSTTL"];
+  const replies = await sendBatch(
+    master,
+    keys.map(({ name, expiresAt, payload }): RedisCommand => [
+      "RESTORE",
+      name,
+      Math.max(0, expiresAt),
+      payload,
+      ...flags,
+    ]),
+  );
+  let refusal: RedisError | null = null;
+  for (const [i, { name }] of keys.entries()) {
+    const reply = replies[i];
+    if (!(reply instanceof RedisError)) countKeys(outcome, mode === "replace" ? "overwritten" : "created");
+    else if (reply.reply === "BUSYKEY") countKeys(outcome, "createdByClients");
+    // ERR concerns this key, such as a payload that the master cannot load. OOM, READONLY and others concern all keys.
+    else if (reply.reply === "ERR") recordFailure(target, name, reply.message);
+    else refusal ??= reply;
+  }
+  if (refusal !== null) throw refusal;
+  // Waiting limits the replication buffers, and notices a master that is cut off from its replicas.
+  if (hasReplicas && (await waitForReplicas(master, 1, stretchTimeout(REPLICATION_TIMEOUT_MS))) === 0)
+    throw new VedetteError("no replica has acknowledged the last keys, so a failover would lose them");
+}
+
+/** Returns the number of replicas that have acknowledged this connection's writes. */
+async function waitForReplicas(master: RedisConnection, count: number, timeoutMs: number): Promise<number> {
+  return Number(
+    await master.callWithTimeout(
+      timeoutMs + stretchTimeout(FINAL_WAIT_MS),
+      "WAIT",
+      count,
+      Math.ceil(timeoutMs),
+    ),
+  );
+}
+
+function countKeys(
+  outcome: KeyCopyOutcome,
+  field: "created" | "overwritten" | "createdByClients" | "expired" | "failed",
+  count = 1,
+): void {
+  outcome[field] += count;
+  outcome.remaining -= count;
+}
+
+function recordFailure({ outcome, db }: BatchTarget, name: Buffer, reason: string): void {
+  countKeys(outcome, "failed");
+  if (outcome.failures.length < MAX_LISTED_FAILURES)
+    outcome.failures.push({ db, key: formatKeyName(name), reason });
+}

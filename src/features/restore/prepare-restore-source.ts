@@ -1,0 +1,235 @@
+import { appendFile, rename, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { VedetteError } from "../../base/errors.ts";
+import { advise, joinAdvice, vedette } from "../../base/remedy.ts";
+import type { Release } from "../../cluster/version-compatibility.ts";
+import { detectInstalledServerBuild } from "../../engine/installed-server.ts";
+import { parseRdbCheckResult, runRdbCheck } from "../../engine/run-rdb-check.ts";
+import { queryInfo } from "../../redis/connection.ts";
+import { getMemoryInfo } from "../../redis/info.ts";
+import { encodeRespCommand } from "../../redis/replication-stream.ts";
+import {
+  countVolatileKeys,
+  sumKeyCounts,
+  type BackupManifest,
+  type KeyCounts,
+} from "../backup/backup-manifest.ts";
+import { parseKeyCounts } from "../backup/rdb-snapshot.ts";
+import { computeLoadFingerprint } from "../backup/verification/load-fingerprint.ts";
+import { verifyRdb } from "../backup/verification/verify-rdb.ts";
+import { InsufficientMemoryError } from "../backup/verification/scratch-memory.ts";
+import { withScratchServer } from "../backup/verification/scratch-server.ts";
+import {
+  getRequiredDatabaseCount,
+  selectSharedDataLoadingSettings,
+} from "../backup/verification/load-settings.ts";
+import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
+import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT, SCRATCH_SAVE_TIMEOUT_MS } from "./fetch-restore-rdb.ts";
+import { listOneWayWarnings, SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.ts";
+
+/**
+ * Fetches the data for a restore to a local RDB file and verifies that it loads. Throws, without changing the
+ * cluster, if that fails.
+ *
+ * Counts the keys that have expired since the data was written, which a master deletes as soon as it loads
+ * them. With `keepExpired`, they are kept without a TTL.
+ */
+export async function prepareRestoreSource(request: RestoreSourceRequest): Promise<RestoreSource> {
+  const { manifest, warningIfEmpty, damage = [], ...file } = await fetchRestoreRdb(request);
+  const server = await detectInstalledServerBuild(request.ctx, request.action);
+  const contents = await (manifest === null
+    ? measureRdb(request, file.rdb)
+    : measureBackup(request, manifest, file.rdb, server));
+  const data = { ...file, ...contents, ...(damage.length > 0 && { ignoredProblems: damage }) };
+  if (warningIfEmpty !== undefined && sumKeyCounts(data.keys) === 0)
+    request.ctx.report(warningIfEmpty, { level: "warn" });
+  const warnings = [...(data.warnings ?? []), ...(await listOneWayWarnings(data.rdb, server))];
+  const expiredCount = await checkRdbIntegrity(request, data.rdb);
+  const updatedCounts =
+    expiredCount > 0 && request.keepExpired ? await persistExpiredKeys(request, data) : {};
+  return {
+    ...data,
+    ...updatedCounts,
+    ...(warnings.length > 0 && { warnings }),
+    serverVersion: server.version,
+    expired: expiredCount,
+  };
+}
+
+type RdbContents = Omit<FetchedRestoreData, "source" | "storeLocation" | "rdb" | "warnings">;
+
+/**
+ * Loads a backup, and compares it with what its source held.
+ *
+ * A backup is not loaded again if it has passed verification with the same server and settings. Nor is any verified
+ * backup if there is not enough memory while the cluster runs; the restore itself has that memory, because it stops the
+ * cluster first. A manifest can lie about that, so `checkRdbIntegrity` must never depend on it. See
+ * docs/decisions/backup-verification.md.
+ */
+async function measureBackup(
+  request: RestoreSourceRequest,
+  manifest: BackupManifest,
+  rdb: string,
+  server: Release,
+): Promise<RdbContents> {
+  const { expected, verified } = manifest;
+  const settings = selectSharedDataLoadingSettings(request.ctx.topology.redis.nodes);
+  const { counts, memoryBytes, problems } =
+    verified?.ok === true && verified.load?.fingerprint === computeLoadFingerprint(server, settings, expected)
+      ? { counts: expected, memoryBytes: verified.load.memoryBytes, problems: [] }
+      : await verifyForRestore(request, manifest, rdb);
+  return {
+    keys: counts.keys,
+    expires: countVolatileKeys(counts),
+    size: { memoryBytes, rdbBytes: manifest.rdb.bytes, databases: getRequiredDatabaseCount(counts.keys) },
+    ignoredProblems: problems,
+  };
+}
+
+/** Loads an RDB file without a manifest on a scratch server, to count its keys and measure its size. */
+async function measureRdb({ ctx, action, signal }: RestoreSourceRequest, rdb: string): Promise<RdbContents> {
+  const scratchOptions = {
+    rdb,
+    databases: SCRATCH_DATABASE_COUNT,
+    action: `${action}: loading the data into a temporary server`,
+    signal,
+  };
+  const info = await withScratchServer(ctx, scratchOptions, (redis) => queryInfo(redis)).catch(
+    (error: unknown) => throwWithFormat(action, rdb, error),
+  );
+  const counts = parseKeyCounts(info);
+  const { keys } = counts;
+  const memoryBytes = getMemoryInfo(info).usedBytes ?? 0;
+  const size = { memoryBytes, rdbBytes: (await stat(rdb)).size, databases: getRequiredDatabaseCount(keys) };
+  return { keys, expires: countVolatileKeys(counts), size, ignoredProblems: null };
+}
+
+/**
+ * Verifies an RDB whose checksums match its manifest.
+ *
+ * @returns its key counts, the memory that it needs (bytes), and the problems that `force` has overridden
+ * @throws if no server can load it, and without `force` also if it differs from its source or cannot be
+ *   verified
+ */
+async function verifyForRestore(
+  { ctx, action, signal, force }: RestoreSourceRequest,
+  { id, expected, databases, memoryBytes, verified: previousResult }: BackupManifest,
+  rdb: string,
+): Promise<{ counts: KeyCounts; memoryBytes: number; problems: string[] }> {
+  const scratchOptions = {
+    rdb,
+    databases,
+    action: `${action}: loading the backup into a temporary server`,
+    signal,
+  };
+  const overrideHint = advise`run ${vedette`restore ${id} --force`} to restore it anyway (its checksum matches)`;
+  try {
+    const { verified, counts, ...result } = await verifyRdb(ctx, scratchOptions, {
+      expected,
+      memoryBytes,
+      full: null,
+    });
+    const { ok, problems } = verified;
+    if (counts !== null && (ok || force)) return { counts, memoryBytes: result.memoryBytes, problems };
+    throw new VedetteError(`${action}: ${id} failed verification: ${problems.join("; ")}`, {
+      next: advise`choose another backup (${vedette`backup list`})${counts === null ? "" : advise`, or ${overrideHint}`}`,
+    });
+  } catch (error) {
+    if (!(error instanceof InsufficientMemoryError)) throw error;
+    if (previousResult?.ok === true) {
+      ctx.report(
+        `${error.message}; skipping verification, because the backup was already verified at ${previousResult.at}`,
+      );
+      return { counts: expected, memoryBytes, problems: [] };
+    }
+    if (!force)
+      throw new VedetteError(`${action}: ${id} cannot be verified`, {
+        cause: error,
+        next: joinAdvice([error.remedy ?? "fix the cause", overrideHint], "; or "),
+      });
+    const problems = [...(previousResult?.problems ?? []), "there is not enough memory to verify the backup"];
+    return { counts: expected, memoryBytes, problems };
+  }
+}
+
+/**
+ * Checks an RDB with `redis-check-rdb` and returns the number of expired keys. Throws if any bytes follow the
+ * RDB data.
+ *
+ * The RDB becomes the start of a node's AOF, where Redis executes trailing bytes as commands, bypassing all
+ * access control (aof.c, loadSingleAppendOnlyFile). With `ACL SETUSER`, an attacker who can write to the
+ * backup store would become an administrator. A server that loads the file as a plain RDB never reads those
+ * bytes.
+ */
+async function checkRdbIntegrity(
+  { ctx, action, signal }: RestoreSourceRequest,
+  rdb: string,
+): Promise<number> {
+  const step = `${action}: checking the RDB file`;
+  const result = parseRdbCheckResult(await runRdbCheck(ctx, step, rdb, signal));
+  if (result === null)
+    throw new VedetteError(
+      `${step}: redis-check-rdb did not report exactly one result, so the file may be forged; nothing was changed`,
+      {
+        code: "REFUSED",
+        next: advise`find out who wrote that file, and choose another backup (${vedette`backup list`})`,
+      },
+    );
+  const trailingBytes = (await stat(rdb)).size - result.endOffset;
+  if (trailingBytes === 0) return result.expiredKeys;
+  throw new VedetteError(
+    `${action}: the RDB file has ${trailingBytes} extra bytes after its data, which the nodes would execute as commands; nothing was changed`,
+    {
+      code: "REFUSED",
+      next: advise`if it is a single-file AOF from Redis 6, ${SINGLE_FILE_AOF_ADVICE}; otherwise find out who wrote that file, and choose another backup (${vedette`backup list`})`,
+    },
+  );
+}
+
+/** A Lua script that removes the TTL from every expired key in the selected database. */
+const PERSIST_EXPIRED_SCRIPT = `pcall(redis.replicate_commands)
+local cursor = '0'
+repeat
+  local found = redis.call('SCAN', cursor, 'COUNT', 1000)
+  cursor = found[1]
+  for _, key in ipairs(found[2]) do
+    if redis.call('PTTL', key) == 0 then redis.call('PERSIST', key) end
+  end
+until cursor == '0'`;
+
+/**
+ * Rewrites the RDB so that its expired keys are kept without a TTL.
+ *
+ * Clients cannot see an expired key, and writing to one deletes it. Only commands in an AOF can access it,
+ * because no key expires while a server is loading (db.c, keyIsExpired). The RDB is therefore used as the
+ * preamble of an AOF, followed by commands that remove the TTLs.
+ */
+async function persistExpiredKeys(
+  { ctx, action, dir, signal }: RestoreSourceRequest,
+  { rdb, keys, size }: FetchedRestoreData,
+): Promise<Pick<RestoreSource, "keys" | "expires">> {
+  const step = `${action}: removing the TTL from expired keys`;
+  const file = "revive.aof";
+  await rename(rdb, join(dir, file));
+  const commands = Object.keys(keys).flatMap((db) => [
+    ["SELECT", db.slice(2)],
+    ["EVAL", PERSIST_EXPIRED_SCRIPT, "0"],
+  ]);
+  await appendFile(join(dir, file), Buffer.concat(commands.map(encodeRespCommand)));
+  // `checkRdbIntegrity` has checked that no other commands follow the RDB data.
+  const appendOnly = { dir: null, file, commands: ["EVAL", "SAVE"] };
+  const scratchOptions = {
+    rdb,
+    databases: size.databases,
+    memoryBytes: size.memoryBytes,
+    appendOnly,
+    savesRdb: true,
+    action: step,
+    signal,
+  };
+  return withScratchServer(ctx, scratchOptions, async (redis) => {
+    await redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE");
+    const counts = parseKeyCounts(await queryInfo(redis, "keyspace"));
+    return { keys: counts.keys, expires: countVolatileKeys(counts) };
+  });
+}
