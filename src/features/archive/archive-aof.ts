@@ -1,9 +1,9 @@
-import { describeError, VedetteError } from "../../base/errors.ts";
+import { describeError } from "../../base/errors.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../backup/catalog/backup-ownership.ts";
 import { assertStorePresent } from "../backup/catalog/missing-store.ts";
 import { chooseBackupSourceNode } from "../backup/backup-source.ts";
-import { isStoreUnreachableError } from "../backup/store/s3/s3-errors.ts";
+import { isStoreError } from "../backup/store/backup-store.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
 import { withNodeConnection, withTaskLock, type Context } from "../../engine/context.ts";
 import {
@@ -395,7 +395,7 @@ async function readActiveChain(job: AofArchiveRunContext, id: string): Promise<A
   try {
     return toOwnChain(job, await readAofChainManifest(job.store, id));
   } catch (error) {
-    if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
+    if (isStoreError(error)) throw error;
     job.ctx.report(
       `cannot extend the archive chain in ${id}.json, which stays unchanged: ${describeError(error)}`,
     );

@@ -26,7 +26,7 @@ import {
   type AofArchiveRunContext,
 } from "./extend-chain.ts";
 import { StoreMissingError } from "../backup/catalog/missing-store.ts";
-import { isStoreUnreachableError } from "../backup/store/s3/s3-errors.ts";
+import { isStoreError } from "../backup/store/backup-store.ts";
 import { sumDelaysMs } from "./delay-decision.ts";
 import { findHeldBase, type ChainBase } from "./held-files.ts";
 import { OVERLAP_MS } from "./release-policy.ts";
@@ -109,11 +109,7 @@ export async function startChain(job: AofArchiveRunContext, start: ChainStart): 
 
 /** Returns true if the store is full or unreachable. */
 export function isStoreFailure(error: unknown): boolean {
-  return (
-    error instanceof StoreFullError ||
-    error instanceof StoreMissingError ||
-    (error instanceof VedetteError && isStoreUnreachableError(error.cause))
-  );
+  return error instanceof StoreFullError || error instanceof StoreMissingError || isStoreError(error);
 }
 
 /** Lists the nodes that are in sync and have complete files: the one that leaves the shortest gap first, and then the replicas. */

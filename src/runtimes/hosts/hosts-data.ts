@@ -66,6 +66,7 @@ export function listBackupHosts(
       backups: {
         // Every access to the store starts with a listing, so a lost host must not delay it.
         list: async (names) => getHost(id).callQuickly((api) => api.backups.list(names)),
+        listStems: async (prefix) => getHost(id).callQuickly((api) => api.backups.listStems(prefix)),
         prepare: async (...args) => getBackups().prepare(...args),
         getFreeBytes: async () => getBackups().getFreeBytes(),
         read: async (...args) => getBackups().read(...args),

@@ -20,6 +20,8 @@ export interface HostBackupFiles {
   getFreeBytes(): Promise<number>;
   /** Lists all files, those whose names start with a prefix, or those of a list that exist. */
   list(names?: string | readonly string[]): Promise<BackupFileCopy[]>;
+  /** Lists the distinct stems of the files with a prefix, and separately those of the tombstones. */
+  listStems(prefix: string): Promise<{ files: string[]; tombstones: string[] }>;
   read(name: string, maxBytes?: number): Promise<string | null>;
   open(name: string): Promise<Readable>;
   create(name: string, version: number, cluster: string, content: Readable): Promise<boolean>;

@@ -74,13 +74,13 @@ describe("S3 store on a Swift bucket", () => {
     expect(sha256(await buffer(await store.open("b.rdb")))).toBe(sha256(content));
     expect(await store.read("a.json")).toBe('{"schema":2}');
     expect(await store.list()).toEqual([
-      { name: "a.json", bytes: 12 },
-      { name: "b.rdb", bytes: content.length },
+      { name: "a.json", bytes: 12, modifiedAt: expect.any(Number) },
+      { name: "b.rdb", bytes: content.length, modifiedAt: expect.any(Number) },
     ]);
 
     await store.delete("b.rdb");
     await store.delete("b.rdb");
-    expect(await store.list()).toEqual([{ name: "a.json", bytes: 12 }]);
+    expect(await store.list()).toEqual([{ name: "a.json", bytes: 12, modifiedAt: expect.any(Number) }]);
     expect(await store.read("b.rdb")).toBeNull();
     expect((await expectVedetteError(store.open("b.rdb"))).message).toContain("the file does not exist");
   });
@@ -102,7 +102,7 @@ describe("S3 store on a Swift bucket", () => {
     ];
     for (const otherStore of [parent, child, sibling]) await otherStore.replace("theirs", "x");
     expect(await store.list()).toEqual([]);
-    expect(await parent.list()).toEqual([{ name: "theirs", bytes: 1 }]);
+    expect(await parent.list()).toEqual([{ name: "theirs", bytes: 1, modifiedAt: expect.any(Number) }]);
   });
 
   test("lists all files when the listing has more than one page", async () => {
@@ -110,6 +110,28 @@ describe("S3 store on a Swift bucket", () => {
     await Promise.all(names.map((name) => store.replace(name, "")));
     expect((await store.list()).map(({ name }) => name)).toEqual(names);
   });
+
+  test("lists each stem once, on several pages, without those of other folders", async () => {
+    const stems = Array.from(
+      { length: SWIFT_PAGE_SIZE + 3 },
+      (_, i) => `chain-${String(i).padStart(4, "0")}`,
+    );
+    const names = stems.flatMap((stem) => [`${stem}.000001.aof`, `${stem}.json`]);
+    await Promise.all([...names, "chain-bare", "dump-1.json"].map((name) => store.replace(name, "")));
+    await (await openStore({ prefix: "redis/shop/chain-old" })).replace("chain-theirs.json", "");
+    expect(await store.listStems("chain-")).toEqual([...stems, "chain-bare"]);
+  });
+
+  test.each([0, PART_BYTES, PART_BYTES + 1])(
+    "overwrites a file with %i bytes if the caller owns the name",
+    async (bytes) => {
+      await store.replace("part.aof", "the first attempt");
+      const content = randomBytes(bytes);
+      const options = { ...BACKUP_CREATE_OPTIONS, mayReplace: true };
+      expect(await store.create("part.aof", Readable.from([content]), options)).toBe(true);
+      expect((await buffer(await store.open("part.aof"))).equals(content)).toBe(true);
+    },
+  );
 
   test("does not overwrite an existing file", async () => {
     await store.replace("dump.rdb", "theirs");
@@ -139,7 +161,9 @@ describe("S3 store on a Swift bucket", () => {
     });
     expect(await store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).toBe(true);
     expect(during).toEqual([[], ["redis/shop/dump.rdb"]]);
-    expect(await store.list()).toEqual([{ name: "dump.rdb", bytes: 12 * MIB }]);
+    expect(await store.list()).toEqual([
+      { name: "dump.rdb", bytes: 12 * MIB, modifiedAt: expect.any(Number) },
+    ]);
   });
 
   test("removes the partial upload and rethrows the error when the source stream fails midway", async () => {

@@ -10,6 +10,7 @@ import type { BackupOrigin } from "../../../state/backup-origin.ts";
 import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { createContext } from "../../../engine/context.ts";
 import { getBackupOwnershipFields, type BackupManifest } from "../backup-manifest.ts";
+import { StoreAccessError } from "../store/backup-store.ts";
 import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { resolveLatestBackup } from "../../restore/latest-backup.ts";
 import {
@@ -193,10 +194,7 @@ describe("backup catalog", () => {
       findBackup({ store: archived, owner: createOwner() }, "dump-3", "restoring"),
     ).rejects.toThrow(/dump-3 in .* is unreadable: dump-3.json: S3 says/);
     const unreachable = Object.assign(Object.create(store) as DirectoryBackupStore, {
-      read: () =>
-        Promise.reject(
-          new VedetteError("reading", { cause: Object.assign(new Error(), { code: "ETIMEDOUT" }) }),
-        ),
+      read: () => Promise.reject(new StoreAccessError("reading")),
     });
     await expect(readBackupCatalog(unreachable, createOwner())).rejects.toThrow("reading");
   });

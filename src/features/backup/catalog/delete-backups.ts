@@ -11,8 +11,7 @@ import {
 } from "../backup-manifest.ts";
 import { findSafetyCopies, isSafetyCopyId, type CatalogedCopy } from "../safety-copies/copy-catalog.ts";
 import { toSafetyCopyJson } from "../safety-copies/copy-state.ts";
-import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
-import type { BackupStore, BackupFileDeleteOutcome } from "../store/backup-store.ts";
+import { isStoreOutage, type BackupFileDeleteOutcome, type BackupStore } from "../store/backup-store.ts";
 import {
   readBackupCatalog,
   selectBackupsToModify,
@@ -135,7 +134,7 @@ export async function deleteBackups(
     try {
       outcome = await deleteBackup(store, backup);
     } catch (error) {
-      if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
+      if (isStoreOutage(error)) throw error;
       result.failed.push({ id, error });
       continue;
     }

@@ -1,7 +1,6 @@
-import { describeError, VedetteError } from "../../../base/errors.ts";
+import { describeError } from "../../../base/errors.ts";
 import { NewerManifestError } from "../backup-manifest.ts";
-import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
-import type { BackupStore, BackupStoreFile } from "../store/backup-store.ts";
+import { isStoreOutage, type BackupStore, type BackupStoreFile } from "../store/backup-store.ts";
 
 /** The number of manifests that are read concurrently. */
 const READ_CONCURRENCY = 8;
@@ -54,7 +53,7 @@ export async function readManifests<T extends { id: string }>(
         // Ignore a copy under another name. Deleting the copy would delete the original's files.
         if (manifest.id === id) result.found.push(manifest);
       } catch (error) {
-        if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
+        if (isStoreOutage(error)) throw error;
         result.unreadable.push({
           id,
           reason: `${id}.json: ${extractReason(error, store.location)}`,

@@ -47,6 +47,7 @@ export class ChecksumStream extends Transform {
  * closes.
  */
 export function pipeWithCleanup(source: Readable, stage: Transform): Readable {
+  if (source.errored !== null) stage.destroy(source.errored);
   source.once("error", (error) => stage.destroy(error));
   stage.once("close", () => source.destroy());
   return source.pipe(stage);

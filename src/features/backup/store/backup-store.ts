@@ -1,13 +1,60 @@
-import type { Readable } from "node:stream";
-import { describeError, VedetteError } from "../../../base/errors.ts";
+import { finished, PassThrough, type Readable } from "node:stream";
+import {
+  describeError,
+  findErrorInChain,
+  VedetteError,
+  type VedetteErrorOptions,
+} from "../../../base/errors.ts";
 import { NotCreatedByVedetteError } from "../../../base/bounded-text.ts";
-import { isStoreUnreachableError } from "./s3/s3-errors.ts";
 
 /**
  * The maximum size of a backup manifest, in bytes. Real manifests are at most about 100 kB, but anyone with
  * write access to the store can add a file of any size, and manifests are held in memory.
  */
 export const MAX_MANIFEST_BYTES = 8 * 1024 * 1024;
+
+/** A file certainly does not exist in the store. */
+export class StoreFileMissingError extends VedetteError {
+  constructor(name: string, location: string) {
+    super(`reading ${name} (${location}): the file does not exist`);
+  }
+}
+
+/** A request to the store has failed. This says nothing about the stored bytes. */
+export class StoreAccessError extends VedetteError {
+  /** True if the store works but refuses this file, for example because of its permissions or storage class. */
+  readonly isRefusal: boolean;
+
+  constructor(message: string, options: VedetteErrorOptions & { isRefusal?: boolean } = {}) {
+    super(message, options);
+    this.isRefusal = options.isRefusal ?? false;
+  }
+}
+
+/** Returns true if an error or one of its causes is a failure of the store, which must never count as damage. */
+export function isStoreError(error: unknown): boolean {
+  return findErrorInChain(error, StoreAccessError) !== null;
+}
+
+/** Like `isStoreError`, but false if the store only refuses one file, so that requests for other files may succeed. */
+export function isStoreOutage(error: unknown): boolean {
+  return findErrorInChain(error, StoreAccessError)?.isRefusal === false;
+}
+
+/** Returns a stream of the same bytes that fails with `createError(cause)` if `source` fails or closes early. */
+export function mapStreamErrors(source: Readable, createError: (cause: unknown) => Error): Readable {
+  // The source may fail before the caller listens.
+  const output = new PassThrough().on("error", () => {});
+  finished(source, (cause) => cause && output.destroy(createError(cause)));
+  output.once("close", () => source.destroy());
+  return source.pipe(output);
+}
+
+/** Returns the part of a file name before the first dot, which is the ID of its backup or chain. */
+export function getFileStem(name: string): string {
+  const end = name.indexOf(".");
+  return end === -1 ? name : name.slice(0, end);
+}
 
 /** Returns true if a name exists in the store, even if the entry is invalid, such as a planted symlink. */
 export async function isStoreNameTaken(store: BackupStore, name: string): Promise<boolean> {
@@ -23,6 +70,8 @@ export async function isStoreNameTaken(store: BackupStore, name: string): Promis
 export interface BackupStoreFile {
   name: string;
   bytes: number;
+  /** When the file was last written (Unix ms), by the store's clock. */
+  modifiedAt?: number;
   /** Set if a delete marker hides the file. Only a store from `includeHidden` lists such files. */
   isHidden?: true;
 }
@@ -39,6 +88,11 @@ export interface BackupStoreWriteOptions {
   signal: AbortSignal;
   /** A store that keeps several copies of a file omits one that would leave fewer bytes free on its disk. */
   reservedBytes?: number;
+  /**
+   * The caller owns the name, so a bucket may overwrite an existing file, and needs only one request for a small one. Other
+   * stores still return false if the name is taken.
+   */
+  mayReplace?: boolean;
 }
 
 /**
@@ -46,6 +100,7 @@ export interface BackupStoreWriteOptions {
  *
  * Only names that pass `requireStoreFileName` are accepted or listed, because anyone with write access can
  * create arbitrary files. Errors are `VedetteError`s that name the store, the cause and the next step.
+ * `isStoreError` recognizes those that say nothing about the stored bytes.
  */
 export interface BackupStore {
   /** The location for display: an absolute path, or `s3://bucket/prefix`. */
@@ -59,12 +114,23 @@ export interface BackupStore {
   getFreeBytes(): Promise<number | null>;
   /** Lists the files whose names start with `prefix`, sorted by name. Returns an empty list if nothing was ever stored. */
   list(prefix?: string): Promise<BackupStoreFile[]>;
+  /** Lists the distinct stems (see `getFileStem`) of the names that start with `prefix`, sorted. Much cheaper than `list`. */
+  listStems(prefix: string): Promise<string[]>;
+  /**
+   * Returns false if any call on this object has missed a host, so that a file may exist although it was not listed or read.
+   * Absent in a store whose listings are always complete.
+   */
+  isListingComplete?(): Promise<boolean>;
   /**
    * Reads a small file as text, or returns null if it does not exist. Throws if it exceeds the size limit
    * (`MAX_MANIFEST_BYTES` by default).
    */
   read(name: string, maxBytes?: number): Promise<string | null>;
-  /** Opens a stream of a file's stored bytes. Throws if the file does not exist. */
+  /**
+   * Opens a stream of a file's stored bytes.
+   *
+   * @throws {StoreFileMissingError} only if the file certainly does not exist
+   */
   open(name: string): Promise<Readable>;
   /**
    * Stores `content` under a new name. Returns false and stores nothing if the name is taken.
@@ -98,7 +164,7 @@ export async function tryIncludeHiddenBackups(
   try {
     return (await store.includeHidden?.(...prefixes)) ?? store;
   } catch (error) {
-    if (!(error instanceof VedetteError) || isStoreUnreachableError(error.cause)) throw error;
+    if (!(error instanceof VedetteError) || isStoreOutage(error)) throw error;
     report(
       `warning: cannot check for backups behind delete markers, which needs s3:ListBucketVersions: ${describeError(error)}`,
     );

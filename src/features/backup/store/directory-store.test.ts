@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { DirectoryBackupStore } from "./directory-store.ts";
-import { isStoreNameTaken } from "./backup-store.ts";
+import { isStoreNameTaken, StoreFileMissingError } from "./backup-store.ts";
 
 const neverAborted = new AbortController().signal;
 const options = { cluster: "mymaster", signal: neverAborted };
@@ -41,13 +41,13 @@ describe("DirectoryBackupStore", () => {
     expect(readFileSync(join(dir, "a.rdb"), "utf8")).toBe("onetwo");
     expect(await store.read("a.json")).toBe("[]");
     expect(await store.list()).toEqual([
-      { name: "a.json", bytes: 2 },
-      { name: "a.rdb", bytes: 6 },
+      { name: "a.json", bytes: 2, modifiedAt: expect.any(Number) },
+      { name: "a.rdb", bytes: 6, modifiedAt: expect.any(Number) },
     ]);
     expect([statSync(dir).mode & 0o777, statSync(join(dir, "a.rdb")).mode & 0o777]).toEqual([0o700, 0o600]);
     await store.delete("a.rdb");
     await store.delete("a.rdb");
-    await expect(store.open("a.rdb")).rejects.toThrow(/reading a.rdb from .*backups/);
+    await expect(store.open("a.rdb")).rejects.toBeInstanceOf(StoreFileMissingError);
     expect(await store.read("a.rdb")).toBeNull();
   });
 
@@ -119,7 +119,7 @@ describe("DirectoryBackupStore", () => {
     symlinkSync(join(dir, "..", "nowhere"), join(dir, "dump-2.json"));
     execFileSync("mkfifo", [join(dir, "dump-3.json")]);
     await store.replace("dump-4.json", "{}");
-    expect(await store.list()).toEqual([{ name: "dump-4.json", bytes: 2 }]);
+    expect(await store.list()).toEqual([{ name: "dump-4.json", bytes: 2, modifiedAt: expect.any(Number) }]);
     const notRegularFileError = {
       cause: { message: expect.stringContaining("the path is not a regular file") },
     };

@@ -1,13 +1,18 @@
 import { randomUUID } from "node:crypto";
 import type { Dirent } from "node:fs";
-import { link, lstat, mkdir, opendir, readdir, rename, rm, statfs, open } from "node:fs/promises";
+import { link, lstat, mkdir, opendir, readdir, rename, rm, stat, statfs, open } from "node:fs/promises";
 import { join, dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { getErrorCode, VedetteError, fallbackOnErrorCode } from "../../../base/errors.ts";
+import { NotCreatedByVedetteError } from "../../../base/bounded-text.ts";
+import { classifyError, getErrorCode, VedetteError, fallbackOnErrorCode } from "../../../base/errors.ts";
 import { advise, setting, vedette, type Advice } from "../../../base/remedy.ts";
 import {
+  getFileStem,
+  mapStreamErrors,
   requireStoreFileName,
+  StoreAccessError,
+  StoreFileMissingError,
   isValidStoreFileName,
   MAX_MANIFEST_BYTES,
   type BackupStore,
@@ -23,6 +28,7 @@ const PRIVATE_FILE_MODE = 0o600;
 const PRIVATE_DIR_MODE = 0o700;
 /** The number of bytes between two syncs to disk, the same as REDIS_AUTOSYNC_BYTES in Redis. */
 const SYNC_INTERVAL_BYTES = 4 * 1024 * 1024;
+const STAT_CONCURRENCY = 64;
 const TEMP_FILE_PREFIX = ".tmp-";
 /**
  * The maximum length of the owner part of a temporary file's name, so that the full name stays within the
@@ -67,21 +73,35 @@ export class DirectoryBackupStore implements BackupStore {
 
   async list(prefix = ""): Promise<BackupStoreFile[]> {
     return this.withErrorContext("listing", async () => {
+      const names: string[] = [];
+      await this.forEachName(prefix, (name) => names.push(name));
+      const files: BackupStoreFile[] = [];
+      const addFile = async (name: string) => {
+        const stats = await statRegularFile(join(this.location, name));
+        if (stats !== null) files.push({ name, bytes: stats.size, modifiedAt: Math.round(stats.mtimeMs) });
+      };
+      for (let i = 0; i < names.length; i += STAT_CONCURRENCY)
+        await Promise.all(names.slice(i, i + STAT_CONCURRENCY).map(addFile));
+      return files.sort((a, b) => (a.name < b.name ? -1 : 1));
+    });
+  }
+
+  async listStems(prefix: string): Promise<string[]> {
+    const stems = new Set<string>();
+    await this.forEachName(prefix, (name) => stems.add(getFileStem(name)));
+    return [...stems].sort();
+  }
+
+  /** Calls `visit` for each file whose name starts with `prefix`, in no particular order. */
+  async forEachName(prefix: string, visit: (name: string) => void): Promise<void> {
+    await this.withErrorContext("listing", async () => {
       // An archive can have more entries than fit into the supervisor's heap.
       const entries = await opendir(this.location, { bufferSize: 1024 }).catch(
         fallbackOnErrorCode("ENOENT", null),
       );
-      const names: string[] = [];
       for await (const entry of entries ?? [])
         if (entry.isFile() && entry.name.startsWith(prefix) && isValidStoreFileName(entry.name))
-          names.push(entry.name);
-      const files = await Promise.all(
-        names.toSorted().map(async (name) => {
-          const stats = await statRegularFile(join(this.location, name));
-          return stats === null ? [] : [{ name, bytes: stats.size }];
-        }),
-      );
-      return files.flat();
+          visit(entry.name);
     });
   }
 
@@ -94,9 +114,14 @@ export class DirectoryBackupStore implements BackupStore {
 
   async open(name: string): Promise<Readable> {
     const path = this.resolvePath("reading", name);
-    return this.withErrorContext(`reading ${name} from`, async () =>
-      (await openRegularFile(path)).createReadStream(),
-    );
+    const action = `reading ${name} from`;
+    return this.withErrorContext(action, async () => {
+      const file = await openRegularFile(path).catch(fallbackOnErrorCode("ENOENT", null));
+      if (file !== null)
+        return mapStreamErrors(file.createReadStream(), (cause) => this.createError(action, cause));
+      await stat(this.location); // a missing directory may only be unmounted
+      throw new StoreFileMissingError(name, this.location);
+    });
   }
 
   /** @param modifiedAtMs the file's mtime (Unix ms); by default the current time */
@@ -108,8 +133,17 @@ export class DirectoryBackupStore implements BackupStore {
   ): Promise<boolean> {
     return this.withTempFile(name, cluster, async (temporary, path) => {
       let writing: Promise<void> | undefined;
+      let hasContentFailed = false;
+      async function* watchContent(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+        try {
+          for await (const chunk of chunks) yield chunk;
+        } catch (error) {
+          hasContentFailed = true;
+          throw error;
+        }
+      }
       const startWriting = (chunks: AsyncIterable<Buffer>) => {
-        writing = writeWithIncrementalSync(temporary, chunks, modifiedAtMs);
+        writing = writeWithIncrementalSync(temporary, watchContent(chunks), modifiedAtMs);
         return writing;
       };
       try {
@@ -117,7 +151,8 @@ export class DirectoryBackupStore implements BackupStore {
       } catch (error) {
         // If `content` fails, `pipeline` does not wait for the writer, which could create the file after the cleanup.
         await writing?.catch(() => {});
-        throw error;
+        if (!hasContentFailed || signal.aborted || error instanceof VedetteError) throw error;
+        throw new VedetteError(`writing ${name} to ${this.location}`, { cause: error });
       }
       return publishFile(temporary, path);
     });
@@ -170,8 +205,15 @@ export class DirectoryBackupStore implements BackupStore {
       return await work();
     } catch (cause) {
       if (cause instanceof VedetteError || getErrorCode(cause) === "ABORT_ERR") throw cause;
-      throw new VedetteError(`${action} ${this.location}`, { cause, next: getAdvice(cause) });
+      throw this.createError(action, cause);
     }
+  }
+
+  private createError(action: string, cause: unknown): VedetteError {
+    const message = `${action} ${this.location}`;
+    if (cause instanceof NotCreatedByVedetteError) return new VedetteError(message, { cause });
+    const isRefusal = classifyError(cause) === "PERMISSION_DENIED";
+    return new StoreAccessError(message, { cause, next: getAdvice(cause), isRefusal });
   }
 }
 

@@ -1,9 +1,12 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupFileCopy, HostBackupFiles } from "../../../runtimes/interface/backup-hosts.ts";
-import { requireStoreFileName } from "./backup-store.ts";
+import { getFileStem, requireStoreFileName } from "./backup-store.ts";
 import { DirectoryBackupStore } from "./directory-store.ts";
 import { statRegularFile } from "./regular-file.ts";
+
+/** `NAME.deleted` is an empty file that invalidates the older copies of `NAME` on hosts that missed its deletion. */
+export const TOMBSTONE_SUFFIX = ".deleted";
 
 /** Creates the methods with which a host's agent serves its part of a `ReplicatedBackupStore`. */
 export function createHostBackupFiles(dir: string): HostBackupFiles {
@@ -26,12 +29,18 @@ export function createHostBackupFiles(dir: string): HostBackupFiles {
     },
 
     async list(names) {
-      const selected =
-        typeof names === "object" && names !== null
-          ? names
-          : (await store.list(names ?? "")).map(({ name }) => name);
-      const copies = await Promise.all(selected.map(findCopy));
-      return copies.filter((copy) => copy !== null);
+      if (typeof names === "object" && names !== null)
+        return (await Promise.all(names.map(findCopy))).filter((copy) => copy !== null);
+      const files = await store.list(names ?? "");
+      return files.map(({ name, bytes, modifiedAt = 0 }) => ({ name, bytes, version: modifiedAt }));
+    },
+
+    async listStems(prefix) {
+      const [files, tombstones] = [new Set<string>(), new Set<string>()];
+      await store.forEachName(prefix, (name) =>
+        (name.endsWith(TOMBSTONE_SUFFIX) ? tombstones : files).add(getFileStem(name)),
+      );
+      return { files: [...files], tombstones: [...tombstones] };
     },
 
     async create(name, version, cluster, content) {

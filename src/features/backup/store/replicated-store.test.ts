@@ -13,6 +13,7 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import type { HostBackupFiles } from "../../../runtimes/interface/backup-hosts.ts";
+import { isStoreError, StoreFileMissingError } from "./backup-store.ts";
 import { createHostBackupFiles } from "./host-backup-files.ts";
 import { ReplicatedBackupStore } from "./replicated-store.ts";
 
@@ -56,7 +57,25 @@ it("lists only the files with a prefix, without those whose deletion a host has 
   unreachable = ["a"];
   await store.delete("dump-2.rdb");
   unreachable = [];
-  expect(await store.list("dump-")).toEqual([{ name: "dump-1.rdb", bytes: 4 }]);
+  expect(await store.list("dump-")).toEqual([
+    { name: "dump-1.rdb", bytes: 4, modifiedAt: expect.any(Number) },
+  ]);
+});
+
+it("lists each stem once, without those whose deletion a host has missed", async () => {
+  for (const name of ["chain-1.1.aof", "chain-1.json", "chain-2.json", "dump-1.rdb"]) await create(name, "1");
+  unreachable = ["a"];
+  for (const name of ["chain-1.1.aof", "chain-2.json"]) await store.delete(name);
+  unreachable = [];
+  expect(await store.listStems("chain-")).toEqual(["chain-1"]);
+});
+
+it("calls a file missing only if every host has replied", async () => {
+  await expect(store.open("dump.rdb")).rejects.toBeInstanceOf(StoreFileMissingError);
+  expect(await store.isListingComplete()).toBe(true);
+  unreachable = ["a"];
+  await expect(store.open("dump.rdb")).rejects.toSatisfy(isStoreError);
+  expect(await store.isListingComplete()).toBe(false);
 });
 
 it("reads the newest heartbeat if most hosts have missed it", async () => {
@@ -73,7 +92,7 @@ it("stores a file on every host, and reads it while any one of them is reachable
   expect(warnings).toEqual([]);
   for (const survivor of HOSTS) {
     unreachable = HOSTS.filter((name) => name !== survivor);
-    expect(await store.list()).toEqual([{ name: "dump.rdb", bytes: 4 }]);
+    expect(await store.list()).toEqual([{ name: "dump.rdb", bytes: 4, modifiedAt: expect.any(Number) }]);
     expect(await text(await store.open("dump.rdb"))).toBe("data");
   }
   expect(warnings).toContain("warning: the backups on host a are unavailable; using only those on c");

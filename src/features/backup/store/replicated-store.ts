@@ -1,24 +1,28 @@
 import { PassThrough, type Readable } from "node:stream";
 import prettyBytes from "pretty-bytes";
 import { RESERVED_DISK_BYTES } from "../../../base/disk-space.ts";
-import { describeError, VedetteError } from "../../../base/errors.ts";
+import { classifyError, describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { tryParseJson } from "../../../base/file-reads.ts";
 import type { BackupFileCopy, BackupHost } from "../../../runtimes/interface/backup-hosts.ts";
-import type {
-  BackupFileDeleteOutcome,
-  BackupStore,
-  BackupStoreFile,
-  BackupStoreWriteOptions,
+import {
+  getFileStem,
+  mapStreamErrors,
+  MAX_MANIFEST_BYTES,
+  requireStoreFileName,
+  StoreAccessError,
+  StoreFileMissingError,
+  type BackupFileDeleteOutcome,
+  type BackupStore,
+  type BackupStoreFile,
+  type BackupStoreWriteOptions,
 } from "./backup-store.ts";
+import { TOMBSTONE_SUFFIX } from "./host-backup-files.ts";
 
 type HostCopy = BackupFileCopy & { host: BackupHost };
 
 /** A write fails unless this many hosts store it, or all reachable hosts if there are fewer. */
 const MIN_COPIES = 2;
-
-/** `NAME.deleted` is an empty file that invalidates the older copies of `NAME` on hosts that missed its deletion. */
-const TOMBSTONE_SUFFIX = ".deleted";
 
 /** What the reachable hosts have of one file. */
 interface FileCopies {
@@ -41,6 +45,7 @@ const isReplaceable = (name: string): boolean => isManifest(name) || name.endsWi
  */
 export class ReplicatedBackupStore implements BackupStore {
   private readonly warnings = new Set<string>();
+  private hasMissedHost = false;
 
   /** @param hosts the data hosts; reads prefer the earlier ones */
   constructor(
@@ -64,19 +69,48 @@ export class ReplicatedBackupStore implements BackupStore {
   async list(prefix = ""): Promise<BackupStoreFile[]> {
     const { files } = await this.scan(prefix === "" ? undefined : prefix);
     return [...files.values()]
-      .flatMap(({ valid: [best] }) => (best === undefined ? [] : [{ name: best.name, bytes: best.bytes }]))
+      .flatMap(({ valid: [best] }) =>
+        best === undefined ? [] : [{ name: best.name, bytes: best.bytes, modifiedAt: best.version }],
+      )
       .toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  async read(name: string, maxBytes?: number): Promise<string | null> {
+  async listStems(prefix: string): Promise<string[]> {
+    const replies = [...(await this.askHosts(({ backups }) => backups.listStems(prefix))).values()];
+    const stems = new Set(replies.flatMap(({ files }) => files));
+    // A host that has missed a deletion still has the files.
+    for (const stem of new Set(replies.flatMap(({ tombstones }) => tombstones)))
+      if (stems.has(stem) && !(await this.list(stem)).some(({ name }) => getFileStem(name) === stem))
+        stems.delete(stem);
+    return [...stems].sort();
+  }
+
+  async isListingComplete(): Promise<boolean> {
+    return !this.hasMissedHost;
+  }
+
+  async read(name: string, maxBytes = MAX_MANIFEST_BYTES): Promise<string | null> {
     const [best] = (await this.scanFile(name)).valid;
-    return best === undefined ? null : best.host.backups.read(name, maxBytes);
+    if (best === undefined) return null;
+    // The host checks this too, but its error would count as a failure of the store.
+    if (best.bytes > maxBytes)
+      throw new VedetteError(
+        `reading ${name} from ${this.location}: the content exceeds the size limit of ${prettyBytes(maxBytes)}`,
+      );
+    return best.host.backups.read(name, maxBytes).catch(rethrowHostError);
   }
 
   async open(name: string): Promise<Readable> {
-    const [best] = (await this.scanFile(name)).valid;
-    if (best !== undefined) return best.host.backups.open(name);
-    throw new VedetteError(`reading ${name} from ${this.location}: no reachable host has the file`, {
+    const { reachable, valid, tombstones } = await this.scanFile(name);
+    const [best] = valid;
+    if (best !== undefined) {
+      const content = await best.host.backups.open(name).catch(rethrowHostError);
+      const action = `reading ${name} from host ${best.host.name}`;
+      return mapStreamErrors(content, (cause) => new StoreAccessError(action, { cause }));
+    }
+    if (reachable.length === this.hosts.length || tombstones.length > 0)
+      throw new StoreFileMissingError(name, this.location);
+    throw new StoreAccessError(`reading ${name} from ${this.location}: no reachable host has the file`, {
       next: advise`run ${vedette`status`} to check the hosts`,
     });
   }
@@ -91,7 +125,7 @@ export class ReplicatedBackupStore implements BackupStore {
     const [first] = await sortByFreeSpace(reachable);
     if (first === undefined || !(await upload(first.host, name, version, content, options))) return false;
     try {
-      const [created] = await first.host.backups.list([name]);
+      const [created] = await first.host.backups.list([name]).catch(rethrowHostError);
       const source = { name, version, bytes: created?.bytes ?? 0, host: first.host };
       const others = reachable.filter((host) => host !== first.host);
       const errors = await callEach(others, (host) => copyFile(source, host, options));
@@ -147,6 +181,7 @@ export class ReplicatedBackupStore implements BackupStore {
    * tombstone in the next write: the current time (Unix ms), or higher if a copy or tombstone has a later one.
    */
   private async scanFile(name: string): Promise<FileCopies & { reachable: BackupHost[]; version: number }> {
+    requireStoreFileName(name, "looking up", this.location);
     const { reachable, files } = await this.scan([name, name + TOMBSTONE_SUFFIX]);
     const copies = files.get(name) ?? { valid: [], deleted: [], tombstones: [] };
     const versions = [...copies.valid, ...copies.tombstones].map(({ version }) => version + 1);
@@ -157,18 +192,24 @@ export class ReplicatedBackupStore implements BackupStore {
   private async scan(
     names?: string | readonly string[],
   ): Promise<{ reachable: BackupHost[]; files: Map<string, FileCopies> }> {
-    const listings = new Map<BackupHost, BackupFileCopy[]>();
-    const errors = await callEach(this.hosts, async (host) =>
-      listings.set(host, await host.backups.list(names)),
-    );
+    const listings = await this.askHosts(({ backups }) => backups.list(names));
+    const reachable = this.hosts.filter((host) => listings.has(host));
+    const copies = reachable.flatMap((host) => (listings.get(host) ?? []).map((copy) => ({ ...copy, host })));
+    return { reachable, files: groupCopiesByFile(copies) };
+  }
+
+  /** Returns the listings of the hosts that reply, and warns about the others. Throws if no host replies. */
+  private async askHosts<T>(list: (host: BackupHost) => Promise<T>): Promise<Map<BackupHost, T>> {
+    const listings = new Map<BackupHost, T>();
+    const errors = await callEach(this.hosts, async (host) => listings.set(host, await list(host)));
+    this.hasMissedHost ||= errors.length > 0;
     const reachable = this.hosts.filter((host) => listings.has(host));
     if (reachable.length === 0) throw this.createError("listing the files", errors);
     for (const host of this.hosts.filter((each) => !listings.has(each)))
       this.warn(
         `the backups on host ${host.name} are unavailable; using only those on ${reachable.map(({ name }) => name).join(", ")}`,
       );
-    const copies = reachable.flatMap((host) => (listings.get(host) ?? []).map((copy) => ({ ...copy, host })));
-    return { reachable, files: groupCopiesByFile(copies) };
+    return listings;
   }
 
   /** Throws if a change has failed on too many hosts. Otherwise reports the errors as warnings. */
@@ -180,8 +221,9 @@ export class ReplicatedBackupStore implements BackupStore {
 
   private createError(action: string, errors: readonly unknown[]): VedetteError {
     const [first] = errors;
-    return new VedetteError(`${action} in ${this.location}: ${errors.map(describeError).join("; ")}`, {
+    return new StoreAccessError(`${action} in ${this.location}: ${errors.map(describeError).join("; ")}`, {
       next: first instanceof VedetteError ? first.remedy : null,
+      isRefusal: errors.every(isPermissionError),
     });
   }
 
@@ -189,6 +231,17 @@ export class ReplicatedBackupStore implements BackupStore {
     if (!this.warnings.has(message)) this.onWarning(`warning: ${message}`);
     this.warnings.add(message);
   }
+}
+
+const isPermissionError = (error: unknown): boolean => classifyError(error) === "PERMISSION_DENIED";
+
+/** Rethrows the error of a call to a host as a store error. The transport does not keep an error's class. */
+function rethrowHostError(cause: unknown): never {
+  throw new StoreAccessError(describeError(cause), {
+    cause,
+    next: cause instanceof VedetteError ? cause.remedy : null,
+    isRefusal: isPermissionError(cause),
+  });
 }
 
 /**
@@ -271,7 +324,7 @@ async function upload(
     return await backups.create(name, version, cluster, body);
   } catch (error) {
     signal.throwIfAborted();
-    throw content.errored ?? error;
+    throw content.errored ?? rethrowHostError(error);
   } finally {
     body.destroy();
     content.destroy();

@@ -1,6 +1,8 @@
+import { NotCreatedByVedetteError } from "../../../../base/bounded-text.ts";
 import { getErrorCode, toSingleLine, VedetteError } from "../../../../base/errors.ts";
 import { advise, setting, type Advice } from "../../../../base/remedy.ts";
 import type { S3Settings } from "../../../../config/s3-url.ts";
+import { StoreAccessError } from "../backup-store.ts";
 
 /** The details that an error of the S3 client provides. */
 interface S3ErrorDetails {
@@ -35,6 +37,9 @@ const MAX_MESSAGE_LENGTH = 300;
 const NO_CREDENTIAL_ERRORS = /^(CredentialsProviderError|TokenProviderError)$/;
 const UNREACHABLE_ERRORS =
   /^(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|EPIPE|TimeoutError|AbortError)$/;
+/** The errors with a 4xx status that concern the credentials, the bucket or the load, and not the requested object. */
+const STORE_WIDE_ERRORS =
+  /^(NoSuchBucket|RequestTimeout|RequestTimeTooSkewed)$|SlowDown|Throttl|TooMany|LimitExceeded/;
 const CERTIFICATE_ERRORS = /CERT|SELF_SIGNED|UNABLE_TO_/;
 const REQUIRED_PERMISSIONS =
   "s3:ListBucket, ListBucketMultipartUploads, GetObject, PutObject, DeleteObject and AbortMultipartUpload";
@@ -46,17 +51,27 @@ const REQUIRED_PERMISSIONS =
  */
 export function createS3Error(action: string, settings: S3Settings, error: unknown): VedetteError {
   if (error instanceof VedetteError) return error;
+  if (error instanceof NotCreatedByVedetteError) return new VedetteError(action, { cause: error });
   const { reason, next } = diagnose(error, settings) ?? { reason: "" };
-  return new VedetteError(reason === "" ? action : `${action}: ${reason}`, {
+  return new StoreAccessError(reason === "" ? action : `${action}: ${reason}`, {
     cause: replaceUnknownErrorMessage(error),
     next,
+    isRefusal: isRefusal(getErrorDetails(error)),
   });
 }
 
-/**
- * Returns true if the error means that the object does not exist. A reply to HEAD has no body and so no error
- * code; the client names its 404 `NotFound`.
- */
+/** Returns true if the server has rejected this request for a reason that may not apply to other objects. */
+function isRefusal({ name, status }: S3ErrorDetails): boolean {
+  const storeWide = [GENERIC_ERRORS, BAD_CREDENTIAL_ERRORS, WRONG_REGION_ERRORS, STORE_WIDE_ERRORS];
+  return [400, 403, 405, 409].includes(status ?? 0) && !storeWide.some((pattern) => pattern.test(name));
+}
+
+/** Returns true if a reply to GET says that the object does not exist. A bare 404 may come from a proxy. */
+export function isS3NoSuchKeyError(error: unknown): boolean {
+  return ["NoSuchKey", "NoSuchVersion"].includes(getErrorDetails(error).name);
+}
+
+/** Returns true if a reply to HEAD says that the object does not exist. It has no body and so no error code. */
 export function isS3NotFoundError(error: unknown): boolean {
   const { name, status } = getErrorDetails(error);
   return name === "NoSuchKey" || name === "NotFound" || (status === 404 && name !== "NoSuchBucket");
@@ -72,7 +87,7 @@ export function isS3ConflictError(error: unknown): boolean {
 }
 
 /** Returns true if the error is a network failure or timeout, so the server did not reply. */
-export function isStoreUnreachableError(error: unknown): boolean {
+function isNetworkError(error: unknown): boolean {
   const { name, code } = getErrorDetails(error);
   return UNREACHABLE_ERRORS.test(code) || UNREACHABLE_ERRORS.test(name);
 }
@@ -167,7 +182,7 @@ function diagnoseNetwork(
   { endpoint }: S3Settings,
 ): Diagnosis | null {
   const server = formatServerName(endpoint);
-  if (isStoreUnreachableError(error))
+  if (isNetworkError(error))
     return {
       reason: `${server} is not responding`,
       next: "check the endpoint and the network, then retry",

@@ -5,7 +5,6 @@ import {
   HeadObjectCommand,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
-  PutObjectCommand,
   type ListMultipartUploadsCommandOutput,
   type ListObjectsV2CommandOutput,
   ListObjectVersionsCommand,
@@ -16,7 +15,11 @@ import type { Clock } from "../../../../base/clock.ts";
 import { VedetteError } from "../../../../base/errors.ts";
 import { DAY_MS } from "../../../../base/units.ts";
 import {
+  getFileStem,
+  mapStreamErrors,
   requireStoreFileName,
+  StoreAccessError,
+  StoreFileMissingError,
   isValidStoreFileName,
   MAX_MANIFEST_BYTES,
   type BackupStore,
@@ -24,9 +27,9 @@ import {
   type BackupStoreFile,
   type BackupStoreWriteOptions,
 } from "../backup-store.ts";
-import { getContentMd5Param, type S3Bucket } from "./s3-bucket.ts";
-import { isS3NotFoundError, isS3UnsupportedError } from "./s3-errors.ts";
-import { abortMultipartUpload, startMultipartUpload, uploadMultipart } from "./s3-upload.ts";
+import type { S3Bucket } from "./s3-bucket.ts";
+import { isS3NoSuchKeyError, isS3NotFoundError, isS3UnsupportedError } from "./s3-errors.ts";
+import { abortMultipartUpload, createPutCommand, startMultipartUpload, uploadObject } from "./s3-upload.ts";
 
 /**
  * The maximum number of pages in a listing, so that an endless listing cannot exhaust memory. An archive that
@@ -71,22 +74,27 @@ export class S3Store implements BackupStore {
 
   async list(prefix = ""): Promise<BackupStoreFile[]> {
     const files: BackupStoreFile[] = [];
-    let token: string | undefined;
-    for (let pages = 1; pages === 1 || token !== undefined; pages += 1) {
-      const page = await this.listPage({ Prefix: this.bucket.prefix + prefix, ContinuationToken: token });
-      const next = page.IsTruncated === true ? page.NextContinuationToken : undefined;
-      if (pages === MAX_LIST_PAGES || (next !== undefined && next === token))
-        throw this.createEndlessListError();
-      token = next;
-      for (const { Key = "", Size = 0 } of page.Contents ?? []) {
+    for await (const page of this.listPages(prefix, "/"))
+      for (const { Key = "", Size = 0, LastModified } of page.Contents ?? []) {
         // Web consoles create an object for the folder itself, which is not a valid file name.
         const name = Key.slice(this.bucket.prefix.length);
-        if (isValidStoreFileName(name) && !this.hidden.has(name)) files.push({ name, bytes: Size });
+        if (isValidStoreFileName(name) && !this.hidden.has(name))
+          files.push({ name, bytes: Size, ...(LastModified && { modifiedAt: LastModified.getTime() }) });
       }
-    }
-    for (const [name, { bytes }] of this.hidden)
-      if (name.startsWith(prefix)) files.push({ name, bytes, isHidden: true });
+    for (const [name, { versionId: _, ...file }] of this.hidden)
+      if (name.startsWith(prefix)) files.push({ name, ...file, isHidden: true });
     return files.sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  async listStems(prefix: string): Promise<string[]> {
+    const stems = new Set([...this.hidden.keys()].filter((name) => name.startsWith(prefix)).map(getFileStem));
+    // A server that ignores the delimiter returns every key in `Contents`.
+    for await (const { Contents = [], CommonPrefixes = [] } of this.listPages(prefix, "."))
+      for (const key of [...Contents.map(({ Key }) => Key), ...CommonPrefixes.map(({ Prefix }) => Prefix)]) {
+        const name = key?.slice(this.bucket.prefix.length) ?? "";
+        if (isValidStoreFileName(name)) stems.add(getFileStem(name));
+      }
+    return [...stems].sort();
   }
 
   async includeHidden(...prefixes: string[]): Promise<BackupStore> {
@@ -103,7 +111,7 @@ export class S3Store implements BackupStore {
 
   read(name: string, maxBytes = MAX_MANIFEST_BYTES): Promise<string | null> {
     const object = this.getReadParams(name);
-    return this.bucket.sendOrNull(`reading ${name}`, isS3NotFoundError, async (client, options) => {
+    return this.bucket.sendOrNull(`reading ${name}`, isS3NoSuchKeyError, async (client, options) => {
       const { Body } = await client.send(new GetObjectCommand(object), options);
       return Body instanceof Readable ? readBoundedText(Body, maxBytes) : "";
     });
@@ -116,31 +124,27 @@ export class S3Store implements BackupStore {
       try {
         return await client.send(new GetObjectCommand(object));
       } catch (error) {
-        if (!isS3NotFoundError(error)) throw error;
-        throw new VedetteError(`${action} (${this.location}): the file does not exist`, { cause: error });
+        throw isS3NoSuchKeyError(error) ? new StoreFileMissingError(name, this.location) : error;
       }
     });
     if (!(Body instanceof Readable)) throw new Error("the S3 client did not return a stream");
-    return Readable.from(this.translateStreamErrors(action, Body), { objectMode: false });
+    return mapStreamErrors(Body, (cause) => this.bucket.createError(action, cause));
   }
 
-  async create(name: string, content: Readable, { signal }: BackupStoreWriteOptions): Promise<boolean> {
+  async create(name: string, content: Readable, options: BackupStoreWriteOptions): Promise<boolean> {
+    const { signal, mayReplace = false } = options;
+    const object = this.getObjectParams("storing", name);
+    // An unhandled stream error would crash the process before reading starts. The reader still receives the
+    // error later.
+    content.on("error", () => {});
     // Check first, because a server that ignores `If-None-Match` would overwrite the object.
-    if (await this.hasObject(this.getObjectParams("storing", name))) return false;
-    return uploadMultipart(this.bucket, name, content, { signal, partBytes: this.partBytes });
+    if (!mayReplace && (await this.hasObject(object))) return false;
+    return uploadObject(this.bucket, name, content, { signal, partBytes: this.partBytes, mayReplace });
   }
 
   async replace(name: string, text: string): Promise<void> {
-    const Body = Buffer.from(text);
-    const input = {
-      ...this.getObjectParams("storing", name),
-      Body,
-      ContentLength: Body.length,
-      ...getContentMd5Param(Body),
-    };
-    await this.bucket.sendWithTimeout(`storing ${name}`, (client, options) =>
-      client.send(new PutObjectCommand(input), options),
-    );
+    const command = createPutCommand(this.getObjectParams("storing", name), Buffer.from(text));
+    await this.bucket.sendWithTimeout(`storing ${name}`, (client, options) => client.send(command, options));
   }
 
   async delete(name: string): Promise<BackupFileDeleteOutcome> {
@@ -160,7 +164,7 @@ export class S3Store implements BackupStore {
   }
 
   private createEndlessListError(): VedetteError {
-    return new VedetteError(
+    return new StoreAccessError(
       `listing objects (${this.location}): the listing repeats a page or has reached the limit of ${MAX_LIST_PAGES} pages`,
       {
         next: "store the backups in a dedicated folder, or check that the server implements S3 pagination correctly",
@@ -177,7 +181,21 @@ export class S3Store implements BackupStore {
     return head !== null;
   }
 
+  private async *listPages(prefix: string, Delimiter: string): AsyncGenerator<ListObjectsV2CommandOutput> {
+    const Prefix = this.bucket.prefix + prefix;
+    let token: string | undefined;
+    for (let pages = 1; pages === 1 || token !== undefined; pages += 1) {
+      const page = await this.listPage({ Prefix, Delimiter, ContinuationToken: token });
+      const next = page.IsTruncated === true ? page.NextContinuationToken : undefined;
+      if (pages === MAX_LIST_PAGES || (page.IsTruncated === true && (next ?? token) === token))
+        throw this.createEndlessListError();
+      token = next;
+      yield page;
+    }
+  }
+
   private listPage(params: {
+    Delimiter?: string;
     MaxKeys?: number;
     Prefix?: string;
     ContinuationToken?: string | undefined;
@@ -186,14 +204,6 @@ export class S3Store implements BackupStore {
     return this.bucket.sendWithTimeout("listing objects", (client, options) =>
       client.send(new ListObjectsV2Command(input), options),
     );
-  }
-
-  private async *translateStreamErrors(action: string, body: Readable): AsyncGenerator<Buffer> {
-    try {
-      for await (const chunk of body) yield chunk;
-    } catch (error) {
-      throw this.bucket.createError(action, error);
-    }
   }
 
   /**
@@ -243,6 +253,7 @@ const MAX_PAGES = 2_000;
 interface DeleteMarkedS3Version {
   versionId: string;
   bytes: number;
+  modifiedAt?: number;
 }
 
 type VersionPage = Pick<ListObjectVersionsCommandOutput, "Versions" | "DeleteMarkers">;
@@ -267,10 +278,14 @@ export async function collectDeleteMarkedS3Versions(
   const hidden = new Map<string, DeleteMarkedS3Version>();
   for await (const { Versions = [], DeleteMarkers = [] } of pages) {
     for (const { Key, IsLatest } of DeleteMarkers) if (IsLatest === true) deleted.add(Key);
-    for (const { Key = "", VersionId, Size = 0 } of Versions) {
+    for (const { Key = "", VersionId, Size = 0, LastModified } of Versions) {
       const name = Key.slice(folder.length);
       if (deleted.delete(Key) && VersionId !== undefined && isValidStoreFileName(name))
-        hidden.set(name, { versionId: VersionId, bytes: Size });
+        hidden.set(name, {
+          versionId: VersionId,
+          bytes: Size,
+          ...(LastModified && { modifiedAt: LastModified.getTime() }),
+        });
     }
   }
   return hidden;

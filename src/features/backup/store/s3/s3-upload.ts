@@ -2,6 +2,7 @@ import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
   CreateMultipartUploadCommand,
+  PutObjectCommand,
   UploadPartCommand,
   type CompletedPart,
 } from "@aws-sdk/client-s3";
@@ -20,23 +21,31 @@ export interface MultipartUpload {
   UploadId: string | undefined;
 }
 
+interface UploadContent {
+  chunks: AsyncIterable<Buffer>;
+  /** The stream behind `chunks`. Destroying it interrupts a pending read. */
+  source: Readable;
+}
+
+interface UploadOptions {
+  signal: AbortSignal;
+  partBytes: number;
+  mayReplace: boolean;
+}
+
 /**
  * Uploads `content` in parts of `partBytes`. Returns false if another writer has taken the name in the
- * meantime.
+ * meantime. With `mayReplace`, it overwrites instead, and sends content that fits in one part as one PUT.
  *
- * On failure, aborts the upload and destroys `content` if it was read from. Errors from `content` and
- * `signal` are rethrown unchanged.
+ * On failure, aborts the upload and destroys `content`. Errors from `content` and `signal` are rethrown unchanged.
  */
-export async function uploadMultipart(
+export async function uploadObject(
   bucket: S3Bucket,
   name: string,
   content: Readable,
-  { signal, partBytes }: { signal: AbortSignal; partBytes: number },
+  options: UploadOptions,
 ): Promise<boolean> {
-  // An unhandled stream error would crash the process before reading starts. The reader still receives the
-  // error later.
-  content.on("error", () => {});
-  const target = await startMultipartUpload(bucket, name);
+  const { signal, partBytes, mayReplace } = options;
   // Destroying `content` may never finish (for example, a blocked generator), but a PassThrough is destroyed
   // immediately.
   const source = new PassThrough();
@@ -45,19 +54,61 @@ export async function uploadMultipart(
   signal.addEventListener("abort", stop);
   try {
     signal.throwIfAborted();
-    const parts = await sendAllParts(bucket, target, source, { signal, partBytes });
-    signal.throwIfAborted();
-    const stored = await completeUpload(bucket, target, parts);
-    if (!stored) await abortMultipartUpload(bucket, target);
-    return stored;
+    const chunks: AsyncIterableIterator<Buffer> = source[Symbol.asyncIterator]();
+    const head: Buffer[] = [];
+    if (!mayReplace || !(await readUpTo(chunks, partBytes, head)))
+      return await uploadMultipart(bucket, name, { source, chunks: prepend(head, chunks) }, options);
+    const command = createPutCommand(bucket.getObjectParams(name), Buffer.concat(head));
+    await bucket.send(`storing ${name}`, (client) => client.send(command, { abortSignal: signal }));
+    return true;
   } catch (error) {
-    // Report the original error even if aborting the upload also fails.
-    await abortMultipartUpload(bucket, target).catch(() => {});
     signal.throwIfAborted();
     throw error;
   } finally {
     source.destroy();
     signal.removeEventListener("abort", stop);
+  }
+}
+
+/** Creates the request that stores a whole object. */
+export function createPutCommand(object: { Bucket: string; Key: string }, Body: Buffer): PutObjectCommand {
+  return new PutObjectCommand({ ...object, Body, ContentLength: Body.length, ...getContentMd5Param(Body) });
+}
+
+/** Moves chunks to `head` until it exceeds `maxBytes`. Returns true if the stream has ended before that. */
+async function readUpTo(chunks: AsyncIterator<Buffer>, maxBytes: number, head: Buffer[]): Promise<boolean> {
+  for (let bytes = 0; bytes <= maxBytes;) {
+    const next = await chunks.next();
+    if (next.done === true) return true;
+    head.push(next.value);
+    bytes += next.value.length;
+  }
+  return false;
+}
+
+/** Yields `head`, which it empties to free the memory, and then `rest`. */
+async function* prepend(head: Buffer[], rest: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  yield* head.splice(0);
+  yield* rest;
+}
+
+async function uploadMultipart(
+  bucket: S3Bucket,
+  name: string,
+  content: UploadContent,
+  options: UploadOptions,
+): Promise<boolean> {
+  const target = await startMultipartUpload(bucket, name);
+  try {
+    const parts = await sendAllParts(bucket, target, content, options);
+    options.signal.throwIfAborted();
+    const stored = await completeUpload(bucket, target, parts, options.mayReplace);
+    if (!stored) await abortMultipartUpload(bucket, target);
+    return stored;
+  } catch (error) {
+    // Report the original error even if aborting the upload also fails.
+    await abortMultipartUpload(bucket, target).catch(() => {});
+    throw error;
   }
 }
 
@@ -85,7 +136,7 @@ export async function abortMultipartUpload(bucket: S3Bucket, target: MultipartUp
 async function sendAllParts(
   bucket: S3Bucket,
   target: MultipartUpload,
-  content: Readable,
+  { source, chunks }: UploadContent,
   { signal, partBytes }: { signal: AbortSignal; partBytes: number },
 ): Promise<CompletedPart[]> {
   const partController = new AbortController();
@@ -93,10 +144,10 @@ async function sendAllParts(
   const completedParts: CompletedPart[] = [];
   let sending = Promise.resolve();
   try {
-    for await (const body of splitIntoParts(content, partBytes)) {
+    for await (const body of splitIntoParts(chunks, partBytes)) {
       await sending;
       sending = sendPart(bucket, target, body, completedParts, abortSignal);
-      sending.catch((error: Error) => content.destroy(error));
+      sending.catch((error: Error) => source.destroy(error));
     }
     await sending;
     return completedParts;
@@ -127,7 +178,7 @@ async function sendPart(
  * Splits a stream into parts, alternating between two buffers. A yielded part is overwritten when the second
  * part after it is requested.
  */
-async function* splitIntoParts(content: Readable, partBytes: number): AsyncGenerator<Buffer> {
+async function* splitIntoParts(content: AsyncIterable<Buffer>, partBytes: number): AsyncGenerator<Buffer> {
   let [filling, other] = [Buffer.allocUnsafeSlow(partBytes), Buffer.allocUnsafeSlow(partBytes)];
   let filled = 0;
   let isFirst = true;
@@ -148,6 +199,7 @@ async function completeUpload(
   bucket: S3Bucket,
   target: MultipartUpload,
   Parts: CompletedPart[],
+  mayReplace: boolean,
 ): Promise<boolean> {
   const finish = (condition: { IfNoneMatch?: string }) =>
     bucket.send(`completing the upload of ${target.Key}`, async (client) => {
@@ -155,7 +207,7 @@ async function completeUpload(
       await client.send(new CompleteMultipartUploadCommand(input));
     });
   try {
-    await finish({ IfNoneMatch: "*" });
+    await finish(mayReplace ? {} : { IfNoneMatch: "*" });
   } catch (error) {
     const cause = error instanceof Error ? error.cause : undefined;
     if (isS3ConflictError(cause)) return false;
