@@ -2,6 +2,8 @@ import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/com
 import {
   IN_CLUSTER_WITH_BACKUPS,
   IN_CLUSTER_WITH_TEMPORARY_SERVER,
+  READS_BACKUPS,
+  READS_BACKUPS_WITH_TEMPORARY_SERVER,
   RESTORE_ROUTES,
 } from "./command-routes.ts";
 
@@ -12,6 +14,10 @@ const STORE_OPTION = [
 const IDENTITY_OPTION = [
   "--identity <file>",
   "age identity file for decrypting an encrypted backup",
+] as const;
+const FROM_CLUSTER_OPTION = [
+  "--from-cluster <name>",
+  "read the backups and archive of this other cluster (see `backup list`); needs only read access",
 ] as const;
 const FULL_OPTION = ["--full", "compute the digest from all keys instead of a sample"] as const;
 
@@ -42,10 +48,11 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
         "--skip-hidden",
         "do not search a versioned bucket for backups behind delete markers, or the nodes for safety copies",
       ],
+      FROM_CLUSTER_OPTION,
       STORE_OPTION,
       JSON_OPTION,
     ],
-    runs: IN_CLUSTER_WITH_BACKUPS,
+    runs: READS_BACKUPS,
     load: async () => (await import("../features/recovery/list-command.ts")).runBackupListCommand,
   },
   {
@@ -71,11 +78,20 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--all", "verify all backups, but no safety copies"],
       FULL_OPTION,
       IDENTITY_OPTION,
+      FROM_CLUSTER_OPTION,
       STORE_OPTION,
       JSON_OPTION,
     ],
-    runs: IN_CLUSTER_WITH_TEMPORARY_SERVER,
+    runs: READS_BACKUPS_WITH_TEMPORARY_SERVER,
     load: async () => (await import("../features/recovery/verify-command.ts")).runBackupVerifyCommand,
+  },
+  {
+    usage: "backup download <id>",
+    summary: "save a backup as a plain RDB file",
+    argument: "ID of a backup, or `latest`",
+    options: [["-o, --out <path>", "the new file"], IDENTITY_OPTION, FROM_CLUSTER_OPTION, STORE_OPTION],
+    runs: READS_BACKUPS,
+    load: async () => (await import("../features/recovery/download-command.ts")).runBackupDownloadCommand,
   },
   {
     usage: "backup prune",
@@ -94,7 +110,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   },
   {
     usage: "backup import <name>",
-    summary: "import the backups of a lost cluster (use the name that `backup list` shows)",
+    summary: "take over the backups of a lost cluster, so that the retention policy deletes them",
     argument: "name of the other cluster's backups in `backup list`",
     options: [STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
@@ -121,7 +137,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--resume", "continue an interrupted restore"],
       [
         "--to-time <time>",
-        "restore to a point in time from the archive: 2026-01-31T12:00:03Z, or 10m for 10 minutes ago",
+        "restore to a point in time from the archive: 2026-01-31T12:00:03Z, 10m for 10 minutes ago, or `latest` for its end",
       ],
       [
         "--before-flush",
@@ -139,6 +155,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--ignore-capacity", "restore even if the estimated memory or disk space is not available"],
       ["--into <file>", "restore into the cluster that this configuration file defines"],
       ["--inspect", "open redis-cli on a temporary server with the backup; no cluster is changed"],
+      FROM_CLUSTER_OPTION,
       STORE_OPTION,
       IDENTITY_OPTION,
       DRY_RUN_OPTION,

@@ -58,6 +58,24 @@ export const IN_CLUSTER_WITH_TEMPORARY_SERVER: CommandRouting = {
   kubernetes: IN_POD,
 };
 
+/** Lets the workstation run a command that only reads the backup store, while there is no cluster. */
+function orOnWorkstation({ hosts, kubernetes }: CommandRouting): CommandRouting {
+  return {
+    hosts: {
+      ...hosts,
+      loadClusterProbe: async () =>
+        (await import("../features/hosts/forward-command.ts")).assertHostsDeployed,
+    },
+    kubernetes: {
+      ...kubernetes,
+      loadClusterProbe: async () => (await loadPodCommands()).assertSupervisorPodRunning,
+    },
+  };
+}
+
+export const READS_BACKUPS = orOnWorkstation(IN_CLUSTER_WITH_BACKUPS);
+export const READS_BACKUPS_WITH_TEMPORARY_SERVER = orOnWorkstation(IN_CLUSTER_WITH_TEMPORARY_SERVER);
+
 export const UP_ROUTES: CommandRouting = {
   hosts: { kind: "remote-control", load: async () => (await loadHostsCommands()).runHostsUpCommand },
   kubernetes: {
@@ -168,20 +186,7 @@ export const SERVICE_UNINSTALL_ROUTES: CommandRouting = {
 export const RESTORE_ROUTES: CommandRouting = {
   hosts: { kind: "cluster", load: async () => (await loadHostsCommands()).forwardRestoreToHost },
   kubernetes: IN_POD,
-  withOption: {
-    into: {
-      hosts: {
-        kind: "refused",
-        refusal: {
-          reason: "is not supported from a workstation",
-          next: advise`copy the backup from a host, then pass the file to ${vedette`restore`} for the other cluster`,
-        },
-      },
-      kubernetes: refuseOnKubernetes(
-        advise`download the backup, then pass the file to ${vedette`restore`} for the other cluster`,
-      ),
-    },
-  },
+  withOption: { into: ON_WORKSTATION },
 };
 
 export const DRILL_ROUTES: CommandRouting = { ...IN_CLUSTER, withOption: { list: ON_WORKSTATION } };

@@ -89,7 +89,7 @@ it.each([
   ["backup", "forwardLoadingCommandToHost", "here", "forwardToPod", "here"],
   ["backup list", "forwardBackupCommandToHost", "here", "forwardToPod", "here"],
   ["restore latest", "forwardRestoreToHost", "here", "forwardToPod", "here"],
-  ["restore latest --into other.yaml", "refused", "here", "refused", "here"],
+  ["restore latest --into other.yaml", "here", "here", "here", "here"],
   ["drill kill", "forwardToHost", "here", "forwardToPod", "here"],
   ["drill --list", "here", "here", "here", "here"],
   ["service install", "refused", "refused", "here", "refused"],

@@ -1,5 +1,6 @@
-import { resolve } from "node:path";
-import { UsageError } from "../base/errors.ts";
+import { existsSync } from "node:fs";
+import { isAbsolute, resolve } from "node:path";
+import { UsageError, VedetteError } from "../base/errors.ts";
 import { getProgramName, listProgramWords, setProgramWords } from "../base/program-name.ts";
 import type { RuntimeKind, Topology } from "../config/topology.ts";
 import type {
@@ -9,6 +10,7 @@ import type {
   Invocation,
   RemoteRuntimeKind,
   WorkstationHandler,
+  WorkstationInvocation,
 } from "../terminal/command.ts";
 import type { CliOptions } from "../terminal/options.ts";
 import { assertPathArgumentsLiteral } from "./literal-paths.ts";
@@ -43,7 +45,9 @@ export async function runRoutedCommand(
   await assertAllowedInPod(routes.kubernetes);
   const runHere = async () => (await spec.load())(invocation);
   const isSameEverywhere = Object.values(routes).every(({ kind }) => kind === "workstation");
-  if (isSameEverywhere && routes.hosts.refusalInCluster === undefined) return runHere();
+  // `restore --into` opens a cluster wherever it runs, so it needs the checks below.
+  if (isSameEverywhere && options.into === undefined && routes.hosts.refusalInCluster === undefined)
+    return runHere();
 
   const { loadTopologyKeepingRoot, preloadTopology } = await import("../terminal/select-topology.ts");
   const topology = spec.runs.keepsRoot ? loadTopologyKeepingRoot(options).topology : preloadTopology(options);
@@ -61,7 +65,8 @@ export async function runRoutedCommand(
     if (route.refusalInCluster !== undefined) throw createRefusalError(route, route.refusalInCluster);
     return runHere();
   }
-  selectClusterInSuggestions(options.file, options.runtime);
+  selectClusterInSuggestions(options.into ?? options.file, options.runtime);
+  if (await shouldReadStoreHere(route, { ...invocation, topology })) return runHere();
   switch (route.kind) {
     case "workstation":
       return runHere();
@@ -70,6 +75,37 @@ export async function runRoutedCommand(
     case "cluster":
     case "remote-control":
       return runFromWorkstation(await route.load(), invocation, topology, argv);
+  }
+}
+
+/**
+ * Returns true if a command that needs only the backup store must read it from the workstation. The cluster comes first,
+ * because it knows which backups are its own, and may have the only credentials.
+ */
+async function shouldReadStoreHere(
+  { loadClusterProbe }: CommandRoute,
+  invocation: WorkstationInvocation,
+): Promise<boolean> {
+  if (loadClusterProbe === undefined) return false;
+  const {
+    io,
+    topology,
+    options: { store },
+  } = invocation;
+  const isBucket = store?.includes("://") ?? topology.backup.s3 !== null;
+  if (!isBucket && (store === undefined || !existsSync(store))) return false;
+  if (!isBucket && !isAbsolute(store ?? "")) return true;
+  try {
+    await (
+      await loadClusterProbe()
+    )(invocation);
+    return false;
+  } catch (error) {
+    if (!(error instanceof VedetteError)) throw error;
+    io.log(
+      `warning: ${topology.name} is not deployed or not reachable, so this machine reads the backup store, with its own credentials`,
+    );
+    return true;
   }
 }
 

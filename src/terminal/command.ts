@@ -53,6 +53,11 @@ export type CommandRoute = (
 ) & {
   /** Refuses the command if it is started on a host or in a pod, where its ordinary handler otherwise runs. */
   refusalInCluster?: CommandRefusal;
+  /**
+   * For a command that needs only the backup store. Loads a function that throws if the cluster cannot run commands; the
+   * ordinary handler then runs on the workstation, if the store is accessible there.
+   */
+  loadClusterProbe?: () => Promise<(invocation: WorkstationInvocation) => Promise<unknown>>;
 };
 
 /** The runtimes whose state and passwords are not on the workstation. */

@@ -19,6 +19,7 @@ export const FLAGS = [
   "--dry-run", // show the plan, change nothing and take no lock
   "-F, --follow", // stream new entries
   "--force", // skip the command's safeguard: a clean shutdown, or a refusal
+  "--from-cluster <name>", // another cluster in the backup store, which is only read
   "--full", // compare all keys instead of a sample
   "--identity <file>", // the age identity that decrypts backups
   "--json", // print the result as JSON on stdout

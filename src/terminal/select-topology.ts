@@ -43,6 +43,11 @@ export function preloadTopology(options: CliOptions): Topology {
   return selected.topology;
 }
 
+/** Returns the topology that the next `selectTopology` would open, even if its cluster is remote. */
+export function peekTopology(options: CliOptions): Topology {
+  return preloaded.get(options)?.topology ?? preloadTopology(options);
+}
+
 /**
  * Returns the topology of the cluster that a command opens, with its effective runtime. Each further call reads the
  * file again.

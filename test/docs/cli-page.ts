@@ -20,8 +20,9 @@ With the local and Docker runtimes, a command runs where you start it. For a clu
 
 | Route | Meaning |
 | --- | --- |
-| on the workstation | The command needs nothing but the configuration file. |
+| on the workstation | The command needs nothing from the cluster. |
 | on a host, in a pod | Vedette runs the command in the cluster, and copies its input and output files. |
+| without the cluster | If the cluster is not deployed or not reachable, the workstation reads the bucket, or the directory in \`--store\`. A relative \`--store\` is always read there. |
 | through SSH, through kubectl | The command runs on the workstation, and changes the hosts or the Kubernetes objects. |
 | refused | The command fails with exit code 2, and names an alternative. |`;
 
@@ -113,8 +114,9 @@ const ROUTE_TERMS = {
 function renderRouting(routing: CommandRouting): string {
   const sentences = (["hosts", "kubernetes"] as const).map((runtime) => {
     const terms = { ...ROUTE_TERMS[runtime], workstation: "on the workstation", refused: "refused" };
-    const describe = ({ kind, refusalInCluster }: CommandRoute) =>
+    const describe = ({ kind, refusalInCluster, loadClusterProbe }: CommandRoute) =>
       terms[kind] +
+      (loadClusterProbe === undefined ? "" : ", or without the cluster") +
       (refusalInCluster === undefined || kind === "refused" ? "" : ` (refused ${terms.cluster})`);
     const variants = Object.entries(routing.withOption ?? {}).flatMap(([option, { [runtime]: route }]) =>
       route === undefined ? [] : [`with ${formatCode(formatOptionFlag(option))}, ${describe(route)}`],

@@ -11,6 +11,15 @@ import { waitFor } from "./wait-timeout.ts";
 /** Runs `vedette` for one cluster and returns its trimmed stdout. Throws with its stderr if it fails. */
 export type VedetteRunner = (...args: string[]) => Promise<string>;
 
+/** Returns a runner for the built CLI in a directory. */
+export const createRunner =
+  (dir: string): VedetteRunner =>
+  async (...args) => {
+    const { code, out, err } = await runVedetteAsync(dir, ...args);
+    if (code !== 0) throw new Error(`vedette ${args.join(" ")} exited with ${code}:\n${out}${err}`);
+    return out.trim();
+  };
+
 /** The `backup` keys that the steps need. */
 export const ARCHIVE_SETTINGS = { pointInTime: true, archiveInterval: "5s" };
 
@@ -61,7 +70,7 @@ export async function recoverAfterStart(run: VedetteRunner): Promise<void> {
   await waitUntilArchived(run);
   await run("backup");
   const { name, time } = await findLostCluster(run);
-  await expect(run("restore", "--to-time", time, "--yes")).rejects.toThrow(`backup import ${name}`);
+  await expect(run("restore", "--to-time", time, "--yes")).rejects.toThrow(`--from-cluster ${name}`);
   await run("backup", "import", name, "--yes");
   const listing = await run("backup", "list");
   expect(listing).toContain(`${time} (${name}, imported)`);
@@ -81,13 +90,6 @@ export async function testClusterLoss(
   yaml: string,
   recover: (run: VedetteRunner) => Promise<void>,
 ): Promise<void> {
-  const createRunner =
-    (dir: string): VedetteRunner =>
-    async (...args) => {
-      const { code, out, err } = await runVedetteAsync(dir, ...args);
-      if (code !== 0) throw new Error(`vedette ${args.join(" ")} exited with ${code}:\n${out}${err}`);
-      return out.trim();
-    };
   const backupYaml = `backup: ${JSON.stringify(ARCHIVE_SETTINGS)}\n`;
   const lost = await LiveCluster.createAndStart(
     ONE_SENTINEL_YAML + backupYaml + yaml,

@@ -55,7 +55,7 @@ describe("the archives of a lost cluster and its replacement", () => {
     expect([select("lost", "rehearsal"), select("lost", "rehearsal", "lost")]).toEqual(["rehearsal", "lost"]);
     expect(
       formatAdvice(findOverlappingImportWarning(importAll("lost", "rehearsal"), chains, 20_000)!),
-    ).toContain("backup import shop-lost");
+    ).toContain("--from-cluster shop-lost");
     expect(findOverlappingImportWarning(afterImport, [lost], 20_000)).toBeNull();
   });
 
@@ -65,14 +65,14 @@ describe("the archives of a lost cluster and its replacement", () => {
     expect([20, 32, 38, 45, 55].map(listIds)).toEqual([["lost"], ["lost"], ["new"], ["new"], []]);
   });
 
-  it("names the cluster to import, preferring the same name and then the requested time", () => {
+  it("names the cluster to read, preferring the same name and then the requested time", () => {
     const getAdvice = (...others: ArchiveChain[]) =>
       formatAdvice(adviseOnArchiveTime(owner, { restorable: [replacement], others }, 20_000));
     const [later, renamed] = [createChain("later", 41, 45), createChain("x", 0, 60, "blog")];
-    expect(getAdvice(renamed, later, lost)).toContain("`vedette backup import shop-lost`");
-    expect(getAdvice(lost, createChain("rehearsal", 10, 40))).toContain("`vedette backup import NAME`");
-    expect(getAdvice(renamed, later)).toContain("`vedette backup import shop-later`");
-    expect(getAdvice(renamed)).toContain("`vedette backup import blog-x`");
+    expect(getAdvice(renamed, later, lost)).toContain("--from-cluster shop-lost");
+    expect(getAdvice(lost, createChain("rehearsal", 10, 40))).toContain("--from-cluster NAME");
+    expect(getAdvice(renamed, later)).toContain("--from-cluster shop-later");
+    expect(getAdvice(renamed)).toContain("--from-cluster blog-x");
     expect(getAdvice()).toMatch(/^choose a time from .*\(shop-new, this cluster\)$/);
   });
 });

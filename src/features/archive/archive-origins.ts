@@ -44,6 +44,8 @@ export function listLabeledWindows(
 }
 
 function getRelation(owner: BackupOwnerIdentity, chain: ArchiveChain): LabeledWindow["relation"] {
+  if (owner.source !== undefined)
+    return chain.origin !== null && chain.origin.id === owner.origin?.id ? "this cluster" : "other cluster";
   if (!isBackupOwnedBy(owner, getAofChainOwnershipFields(chain))) return "other cluster";
   return findImportTime(owner, chain) === null ? "this cluster" : "imported";
 }
@@ -102,7 +104,7 @@ export function findOverlappingImportWarning(
   );
   if (selected === undefined || other === undefined) return null;
   const name = formatOriginName(other);
-  return advise`this is the data of ${formatOriginName(selected)}, but ${name} also covers that time; to restore that cluster instead, run ${vedette`backup import ${name}`} again`;
+  return advise`this is the data of ${formatOriginName(selected)}, but ${name} also covers that time; to restore that cluster instead, add --from-cluster ${name}`;
 }
 
 /**
@@ -121,7 +123,8 @@ export function adviseOnArchiveTime(
   const predecessor = findAofChainsCoveringTime(candidates, time)[0] ?? candidates[0];
   const ranges = listLabeledWindows(owner, restorable).map(formatLabeledWindow);
   const isActive = ({ ended }: ArchiveChain) => ended === null;
-  const isAfterLastRun = restorable.some(isActive) && restorable.every(({ until }) => until < time);
+  const isAfterLastRun =
+    owner.source === undefined && restorable.some(isActive) && restorable.every(({ until }) => until < time);
   const archiveFirst = isAfterLastRun
     ? advise`if the cluster is running, run ${vedette`backup archive`} to archive its latest writes, and retry; or `
     : "";
@@ -129,11 +132,11 @@ export function adviseOnArchiveTime(
     ranges.length > 0
       ? advise`${archiveFirst}choose a time from ${ranges.join(", or from ")}`
       : advise`run ${vedette`backup list`} to choose a backup instead; set ${setting("backup.pointInTime", "true")} to start archiving`;
-  if (predecessor === undefined) return ownAdvice;
+  if (predecessor === undefined || owner.source !== undefined) return ownAdvice;
   // One of them may be a rehearsal, so recommend none.
   if (new Set(findAofChainsCoveringTime(namesakes, time).map(formatOriginName)).size > 1)
-    return advise`several clusters named ${owner.cluster} have archived that time; find the one that this cluster replaces with ${vedette`backup list`}, and run ${vedette`backup import NAME`} first${ranges.length > 0 ? advise`; otherwise, ${ownAdvice}` : ""}`;
+    return advise`several clusters named ${owner.cluster} have archived that time; choose one from ${vedette`backup list`}, and add --from-cluster NAME${ranges.length > 0 ? advise`; otherwise, ${ownAdvice}` : ""}`;
   const name = formatOriginName(predecessor);
   const windows = listRecoveryWindows(foreign.filter((chain) => formatOriginName(chain) === name));
-  return advise`if this cluster replaces ${name}, whose archive covers ${windows.map(formatWindow).join(" and ") || "no time"}, run ${vedette`backup import ${name}`} first; otherwise, ${ownAdvice}`;
+  return advise`to restore the data of ${name}, whose archive covers ${windows.map(formatWindow).join(" and ") || "no time"}, add --from-cluster ${name}; otherwise, ${ownAdvice}`;
 }

@@ -195,7 +195,7 @@ export function renderForeignBackupsSection(
     "",
     "",
     renderForeignBackupsTable(foreignBackups, now),
-    `This cluster never prunes these backups. Run ${formatAdvice(vedette`restore ID`)} to restore one, or ${formatAdvice(vedette`backup import NAME`)} if this cluster replaces NAME.`,
+    `This cluster never prunes these backups. Run ${formatAdvice(vedette`backup list --from-cluster NAME`)} to list them; ${formatAdvice(vedette`restore`)} takes the same option.`,
   ].join("\n");
 }
 

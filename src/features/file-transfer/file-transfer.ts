@@ -173,6 +173,7 @@ function listFileArguments(argv: readonly string[], { args, options }: ParsedArg
     ["--identity", identity, "secret"],
     ["--from-file", fromFile, "secret"],
     ["--out", command === "support-bundle" && (out ?? "./"), "new-output"],
+    ["--out", command === "backup" && out, "new-output"],
     ["--out", command === "report" && out, "output"],
     ["--export", options.export, "new-output"],
     ["--report", report, "output"],

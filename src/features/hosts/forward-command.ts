@@ -86,6 +86,11 @@ export async function selectCommandHost(
   return session;
 }
 
+/** @throws {VedetteError} if no reachable host has the cluster */
+export async function assertHostsDeployed(invocation: WorkstationInvocation): Promise<void> {
+  await findDeployedHost(invocation.topology, openHostSessions(invocation));
+}
+
 /** Returns the master according to `status` on a host, or null if it is unknown. */
 async function queryMasterNode({ name }: Topology, session: SshSession): Promise<string | null> {
   // `status` exits with 1 for an unhealthy cluster.

@@ -1,3 +1,4 @@
+import { VedetteError } from "../../base/errors.ts";
 import { Kubectl, parseExecFailure, type ExecFailure } from "../../runtimes/kubernetes/kubectl.ts";
 import { readPodAvailability } from "../../runtimes/kubernetes/pod-availability.ts";
 import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
@@ -20,6 +21,14 @@ export const forwardToPod: WorkstationHandler = (invocation, argv) =>
 /** Runs a command that needs no state and no files, in the role labeler's pod if the supervisor is unavailable. */
 export const forwardToAnyPod: WorkstationHandler = (invocation, argv) =>
   runInSupervisorPod(invocation, argv, { isStateless: true });
+
+/** @throws {VedetteError} if Kubernetes is unreachable, or the supervisor's pod is missing or not running */
+export async function assertSupervisorPodRunning({ topology }: WorkstationInvocation): Promise<void> {
+  const pod = getSupervisorPodName(topology);
+  const args = ["get", "pod", pod, "--request-timeout=10s", "-o", "jsonpath={.status.phase}"];
+  const phase = await new Kubectl(topology.kubernetes).run(`checking ${pod}`, args);
+  if (phase.trim() !== "Running") throw new VedetteError(`checking ${pod}: it is not running`);
+}
 
 /** Runs `vedette adopt` in the supervisor's pod, with the external master's password. */
 export const forwardAdoptToPod: WorkstationHandler = (invocation, argv) =>

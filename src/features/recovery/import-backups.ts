@@ -1,6 +1,6 @@
 import { withRecordLease, type Context } from "../../engine/context.ts";
 import { pollUntil } from "../../base/clock.ts";
-import { createRefusalError, UsageError } from "../../base/errors.ts";
+import { createRefusalError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { DAY_MS } from "../../base/units.ts";
 import type { ImportedBackupOrigin } from "../../state/backup-origin.ts";
@@ -16,6 +16,7 @@ import {
   describeForeignOrigin,
   formatOriginName,
   groupBackupsByOriginCluster,
+  selectOriginGroup,
   toForeignBackupsJson,
   type ForeignBackupGroup,
 } from "../backup/catalog/backup-ownership.ts";
@@ -50,7 +51,12 @@ export const importBackupsOperation: Operation<
     const backups = (await readBackupCatalog(store, creator)).others;
     const chains = (await readAofChainCatalog(store, creator)).others;
     const foreign = [...backups.map(getBackupOwnershipFields), ...chains.map(keptOfChain)];
-    const group = selectForeignGroup(groupBackupsByOriginCluster(foreign), name, store.location);
+    const group = selectOriginGroup(
+      groupBackupsByOriginCluster(foreign),
+      name,
+      `importing ${name}`,
+      store.location,
+    );
     const isInGroup = (item: Pick<ForeignBackupGroup, "cluster" | "origin">): boolean =>
       formatOriginName(item) === group.name;
     const newest = backups.filter(isInGroup).find(hasPassedVerification);
@@ -69,7 +75,7 @@ export const importBackupsOperation: Operation<
     if (await isStillWriting(ctx, group.name, readLastWriteTime))
       throw createRefusalError(
         `importing ${describeForeignOrigin(group)}: that cluster is running and still writes to ${store.location}`,
-        advise`to rehearse a recovery or copy its data, run ${vedette`restore ${newest?.id ?? "ID"}`}, which needs no import; to replace that cluster, stop it first`,
+        advise`to rehearse a recovery or copy its data, run ${vedette`restore ${newest?.id ?? "--to-time latest"} --from-cluster ${group.name}`}, which needs no import; to replace that cluster, stop it first`,
       );
     const text = `Import these backups into ${ctx.topology.name}? They will be listed and restored like its own backups, and pruned after ${IMPORT_KEEP_MS / DAY_MS} days.`;
     return {
@@ -110,26 +116,4 @@ async function isStillWriting(
   report(`waiting up to ${Math.ceil(timeoutMs / 1000)} s to see whether ${name} is still running`);
   const hasChanged = async (): Promise<boolean> => (await readLastWriteTime()) !== first;
   return (await pollUntil(hasChanged, { timeoutMs, intervalMs: 1_000, clock })) !== null;
-}
-
-function selectForeignGroup(
-  groups: readonly ForeignBackupGroup[],
-  name: string,
-  location: string,
-): ForeignBackupGroup {
-  const exact = groups.find((group) => group.name === name);
-  const [only, ...more] = exact === undefined ? groups.filter(({ cluster }) => cluster === name) : [exact];
-  if (only !== undefined && more.length === 0) return only;
-  const names = (only === undefined ? groups : [only, ...more]).map((group) => group.name).join(", ");
-  throw new UsageError(
-    only === undefined
-      ? `importing ${name}: ${location} has no backups from another cluster with that name`
-      : `importing ${name}: ${location} has backups from ${more.length + 1} clusters with that name`,
-    {
-      next:
-        names === ""
-          ? advise`run ${vedette`backup list`} to see all backups in the store`
-          : `specify one of ${names}`,
-    },
-  );
 }

@@ -6,7 +6,7 @@ import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openBackupContext } from "../backup/open-backups.ts";
 import { renderForeignBackupsTable } from "../backup/render-backups.ts";
-import { ALL_PREFIXES } from "./list-command.ts";
+import { ALL_PREFIXES } from "../archive/source-cluster.ts";
 
 /** Implements `vedette backup import`: makes the backups of a lost cluster belong to this cluster. */
 export async function runBackupImportCommand(invocation: Invocation): Promise<number> {

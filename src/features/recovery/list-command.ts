@@ -8,7 +8,8 @@ import { toArchiveJson } from "../archive/archive-origins.ts";
 import { tryIncludeHiddenBackups } from "../backup/store/backup-store.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
-import { openBackupContext } from "../backup/open-backups.ts";
+import { openSourceBackups } from "../restore/open-source-backups.ts";
+import { ALL_PREFIXES } from "../archive/source-cluster.ts";
 import { summarizeArchive } from "../archive/archive-summary.ts";
 import { renderArchiveSummary, renderRestorableTimeRanges } from "../archive/render-archive.ts";
 import { renderBackupTable, renderForeignBackupsSection } from "../backup/render-backups.ts";
@@ -17,20 +18,17 @@ import { renderSafetyCopiesSection } from "../backup/safety-copies/render-copies
 import { toSafetyCopyJson } from "../backup/safety-copies/copy-state.ts";
 import { isStoreMissing } from "../backup/catalog/missing-store.ts";
 
-/** The start of the names of all backups and chains. It leaves out the many versions of the heartbeat files. */
-export const ALL_PREFIXES = ["chain-", "dump-"];
-
 /**
  * Implements `vedette backup list`: lists this cluster's backups, archive and safety copies, and the backups of other
- * clusters in the same store.
+ * clusters in the same store. With `--from-cluster`, lists only the backups and archive of that cluster.
  */
 export async function runBackupListCommand({ io, options }: Invocation): Promise<number> {
-  const { ctx, owner, ...opened } = await openBackupContext(io, options);
+  const { ctx, owner, hasNodes, ...opened } = await openSourceBackups(io, options);
   const store =
     options.skipHidden === true
       ? opened.store
       : await tryIncludeHiddenBackups(opened.store, ALL_PREFIXES, ctx.report);
-  if (await isStoreMissing(ctx, opened.store))
+  if (hasNodes && (await isStoreMissing(ctx, opened.store)))
     io.log(
       `warning: ${store.location} has none of the files that this cluster has stored there; is its disk mounted?`,
     );
@@ -40,23 +38,24 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   const { own, ...archiveCatalog } = await readAofChainCatalog(store, owner);
   const chains = own.filter(({ id }) => !archiveCatalog.hidden.has(id));
   const hiddenChains = own.filter(({ id }) => archiveCatalog.hidden.has(id));
+  const otherChains = owner.source === undefined ? archiveCatalog.others : [];
   const foreignBackups = groupBackupsByOriginCluster([
-    ...others.map(getBackupOwnershipFields),
-    ...archiveCatalog.others.map(keptOfChain),
+    ...(owner.source === undefined ? others : []).map(getBackupOwnershipFields),
+    ...otherChains.map(keptOfChain),
   ]);
   // The supervisor and the console poll with --skip-hidden, and listing copies runs commands in each container.
-  const safetyCopies = options.skipHidden === true ? null : await readSafetyCopyCatalog(ctx);
+  const safetyCopies = options.skipHidden === true || !hasNodes ? null : await readSafetyCopyCatalog(ctx);
   const now = ctx.clock.now();
   const summary = summarizeArchive(chains, ctx.topology.backup.archiveRetentionMs, now);
   if (options.json)
     printJson(io, {
       ...toBackupListJson(visibleBackups, store.location),
-      cluster: ctx.topology.name,
+      cluster: owner.cluster,
       archive: { ...toArchiveJson(owner, chains), ...summary },
       hidden: toBackupListJson(hiddenBackups, store.location).backups,
       hiddenArchive: toArchiveJson(owner, hiddenChains),
       others: toForeignBackupsJson(foreignBackups),
-      otherArchives: toArchiveJson(owner, archiveCatalog.others),
+      otherArchives: toArchiveJson(owner, otherChains),
       unreadable: [...unreadable, ...archiveCatalog.unreadable],
       safetyCopies: safetyCopies?.copies.map(toSafetyCopyJson) ?? null,
       unreadableNodes: safetyCopies?.unknown ?? null,
@@ -75,7 +74,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         (chains.length === 0 ? "" : renderArchiveSummary(summary)) +
         renderRestorableTimeRanges(owner, hiddenChains, "behind delete markers") +
         renderForeignBackupsSection(foreignBackups, now) +
-        renderRestorableTimeRanges(owner, archiveCatalog.others, "in the archives of other clusters") +
+        renderRestorableTimeRanges(owner, otherChains, "in the archives of other clusters") +
         (safetyCopies === null ? "" : renderSafetyCopiesSection(safetyCopies, now, io.colors)),
     );
     if (hiddenBackups.length > 0)

@@ -2,8 +2,24 @@ import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
-import { hasPassedVerification, toBackupListJson, type BackupManifest } from "../backup/backup-manifest.ts";
-import { readBackupCatalog, findBackup } from "../backup/catalog/backup-catalog.ts";
+import {
+  getBackupOwnershipFields,
+  hasPassedVerification,
+  toBackupListJson,
+  type BackupManifest,
+} from "../backup/backup-manifest.ts";
+import {
+  readBackupCatalog,
+  type BackupCatalog,
+  type BackupRepository,
+} from "../backup/catalog/backup-catalog.ts";
+import {
+  formatOriginName,
+  isBackupOwnedBy,
+  selectRestoreCandidates,
+  type BackupOwnerIdentity,
+} from "../backup/catalog/backup-ownership.ts";
+import { assertInBackupStore, findSourceBackup, openSourceBackups } from "../restore/open-source-backups.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { openLowPriorityBackupContext } from "../backup/open-backups.ts";
 import { renderBackupTable } from "../backup/render-backups.ts";
@@ -11,6 +27,8 @@ import { findSafetyCopies, isSafetyCopyId } from "../backup/safety-copies/copy-c
 import { toSafetyCopyJson } from "../backup/safety-copies/copy-state.ts";
 import { renderSafetyCopyTable } from "../backup/safety-copies/render-copies.ts";
 import type { VerifiedCopy } from "../backup/safety-copies/copy-state.ts";
+import { toReadOnlyStore } from "../archive/source-cluster.ts";
+import type { BackupStore } from "../backup/store/backup-store.ts";
 import { verifySafetyCopy } from "./verify-copy.ts";
 import { verifyBackups } from "../backup/verify-backups.ts";
 
@@ -20,17 +38,23 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
     throw new UsageError("verifying backups: no backup was specified", {
       next: advise`pass backup IDs (see ${vedette`backup list`}), \`latest\` or --all`,
     });
-  const { ctx, store, owner } = await openLowPriorityBackupContext(io, options);
+  for (const id of args) assertInBackupStore(id, options);
+  const { ctx, store, owner } = await openSourceBackups(io, options, openLowPriorityBackupContext);
   const { topology } = ctx;
   const backups: BackupManifest[] = [];
   const catalog = options.all === true ? await readBackupCatalog(store, owner) : null;
-  if (catalog !== null) backups.push(...catalog.backups);
+  if (catalog !== null) backups.push(...selectAllBackups(owner, catalog));
   else
     for (const id of args.filter((each) => !isSafetyCopyId(each)))
-      backups.push(await findBackup({ store, owner }, id, `verifying ${id}`));
+      backups.push(await findSourceBackup({ store, owner }, id, `verifying ${id}`));
   const namedCopies = await findSafetyCopies(ctx, args, "verifying safety copies");
   const identities = readAgeIdentities(topology, options.identity ?? null);
-  const request = { store, backups, identities, full: options.full === true };
+  const request = {
+    store: withoutForeignResults({ store, owner }, backups),
+    backups,
+    identities,
+    full: options.full === true,
+  };
   const signal = createInterruptAbortSignal(io, "verifying backups");
   const verified = await verifyBackups(ctx, request, signal);
   const copies: VerifiedCopy[] = [];
@@ -45,7 +69,7 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   if (options.json)
     printJson(io, {
       ...toBackupListJson(verified, store.location),
-      cluster: topology.name,
+      cluster: owner.cluster,
       unreadable,
       safetyCopies,
     });
@@ -53,4 +77,33 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   const isOk =
     verified.every(hasPassedVerification) && safetyCopies.every(({ state }) => state === "verified");
   return isOk && unreadable.length === 0 ? 0 : 1;
+}
+
+/** Returns a view of the store that saves a verification result only in the manifests that the cluster owns. */
+function withoutForeignResults(
+  { store, owner }: BackupRepository,
+  backups: readonly BackupManifest[],
+): BackupStore {
+  const owned = backups.filter(
+    (backup) => owner.source === undefined && isBackupOwnedBy(owner, getBackupOwnershipFields(backup)),
+  );
+  return {
+    ...toReadOnlyStore(store),
+    replace: async (name, text) => {
+      if (owned.some(({ id }) => name === `${id}.json`)) await store.replace(name, text);
+    },
+  };
+}
+
+/** Returns the backups for `--all`. Throws if it would check nothing, although the store has backups of other clusters. */
+function selectAllBackups(
+  owner: BackupOwnerIdentity,
+  { backups, others }: BackupCatalog,
+): readonly BackupManifest[] {
+  const selected = selectRestoreCandidates(owner, backups, others);
+  if (selected.length > 0 || others.length === 0 || owner.origin !== null || owner.source !== undefined)
+    return selected;
+  throw new UsageError("verifying backups: it is unclear which cluster's backups are meant", {
+    next: `add --from-cluster with one of ${[...new Set(others.map(formatOriginName))].join(", ")}`,
+  });
 }

@@ -21,7 +21,7 @@ import {
 } from "../archive/archive-origins.ts";
 import { readAofChainCatalog } from "../archive/chain-store.ts";
 import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
-import { findBackup, includeHiddenBackup } from "../backup/catalog/backup-catalog.ts";
+import { includeHiddenBackup } from "../backup/catalog/backup-catalog.ts";
 import { formatOriginName, selectRestoreCandidates } from "../backup/catalog/backup-ownership.ts";
 import { decodeBackupStream, parseEncodingSuffix } from "../backup/encoding/backup-encoding.ts";
 import { STREAM_CHUNK_BYTES, ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-stream.ts";
@@ -35,6 +35,7 @@ import {
   selectSharedDataLoadingSettings,
   selectAofCommandRenames,
 } from "../backup/verification/load-settings.ts";
+import { findSourceBackup } from "./open-source-backups.ts";
 import { isRestorePath, type FetchedRdb, type RestoreSourceRequest } from "./restore-source.ts";
 import { formatLocalHostSuffix } from "../../config/topology.ts";
 import { assertRdbHeader } from "./unsupported-formats.ts";
@@ -70,7 +71,7 @@ function parseRestoreTime(source: string): number | null {
 async function fetchFromBackup(request: RestoreSourceRequest): Promise<FetchedRdb> {
   const { ctx, owner, source, identities, dir, action, signal } = request;
   const { store } = await includeHiddenBackup(request, source, ctx.report);
-  const manifest = await findBackup({ store, owner }, source, action);
+  const manifest = await findSourceBackup({ store, owner }, source, action);
   const rdb = join(dir, "dump.rdb");
   const onBytes = (done: number) => request.onBytes(done, manifest.bytes);
   await fetchRdb({ store, manifest, identities, action, signal, onBytes }, rdb);
@@ -111,7 +112,7 @@ async function fetchFromArchive(request: RestoreSourceRequest, time: number): Pr
   if (covering.length === 0) {
     const problem =
       chains.length === 0
-        ? `${store.location} has no AOF archive of this cluster`
+        ? `${store.location} has no AOF archive of ${owner.source === undefined ? "this cluster" : formatOriginName(owner.source)}`
         : `the archive in ${store.location} does not cover the requested time`;
     const [unreadable] = catalog.unreadable;
     const detail = unreadable === undefined ? "" : `; a chain cannot be read: ${unreadable.reason}`;

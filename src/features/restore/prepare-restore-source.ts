@@ -14,6 +14,7 @@ import {
   type BackupManifest,
   type KeyCounts,
 } from "../backup/backup-manifest.ts";
+import { formatOriginName } from "../backup/catalog/backup-ownership.ts";
 import { parseKeyCounts } from "../backup/rdb-snapshot.ts";
 import { computeLoadFingerprint } from "../backup/verification/load-fingerprint.ts";
 import { verifyRdb } from "../backup/verification/verify-rdb.ts";
@@ -53,6 +54,7 @@ export async function prepareRestoreSource(request: RestoreSourceRequest): Promi
     ...(warnings.length > 0 && { warnings }),
     serverVersion: server.version,
     expired: expiredCount,
+    ...(request.owner.source && { fromCluster: formatOriginName(request.owner.source) }),
   };
 }
 

@@ -35,7 +35,8 @@ import {
   requireKeyRestoreMaster,
   restoreKeysOperation,
 } from "./keys/restore-keys.ts";
-import { openBackupContext } from "../backup/open-backups.ts";
+import { readArchiveEnd } from "./latest-time.ts";
+import { assertInBackupStore, openSourceBackups } from "./open-source-backups.ts";
 import { withScratchServer } from "../backup/verification/scratch-server.ts";
 import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
 import { renderRestoreOutcome, renderRollbackPlan } from "./render-finished-restore.ts";
@@ -64,6 +65,9 @@ interface RestoreArgs {
   options: CliOptions;
   signal: AbortSignal;
 }
+
+/** The name of the source for `--to-time latest`, until it is resolved to a time. */
+const ARCHIVE_END = "the end of the archive";
 
 /** Returns the keys of a failover's saved writes. That feature is in a higher layer. */
 type LostKeysReader = (ctx: Context, id: string, action: string) => Promise<LostKeys>;
@@ -173,6 +177,10 @@ function assertSingleMode(options: CliOptions): void {
     ) ?? [];
   if (keys === undefined && keyOption !== undefined)
     throw new UsageError(`restoring: --${keyOption} requires --keys`, { next });
+  if (options.fromCluster !== undefined && (commit ?? rollback ?? resume) !== undefined)
+    throw new UsageError(
+      "restoring: --from-cluster cannot be combined with --commit, --rollback or --resume",
+    );
   if (beforeFlush === true && options.toTime === undefined)
     throw new UsageError("restoring: --before-flush requires --to-time");
 }
@@ -231,7 +239,9 @@ async function restoreKeys(
 /**
  * Returns the backup ID or the point in time to restore, in the format that the restore's state record uses.
  */
-function resolveSourceName(id: string | undefined, { toTime }: CliOptions): string {
+function resolveSourceName(id: string | undefined, options: CliOptions): string {
+  const { toTime } = options;
+  if (id !== undefined) assertInBackupStore(id, options);
   if (toTime === undefined) {
     if (id !== undefined) return id;
     throw new UsageError("restoring: no backup was specified", {
@@ -243,10 +253,11 @@ function resolveSourceName(id: string | undefined, { toTime }: CliOptions): stri
     throw new UsageError(
       `${activity}: this option restores from the AOF archive and cannot be combined with a backup ID; remove ${id}, or put the time in quotes if it contains a space`,
     );
+  if (toTime === "latest") return ARCHIVE_END;
   const time = parseTimeArgument(toTime, Date.now());
   if (time === null)
     throw new UsageError(
-      `${activity}: the value must be a time (2026-01-31T12:00:03Z; local time if it has no zone) or a duration (10m for 10 minutes ago)`,
+      `${activity}: the value must be a time (2026-01-31T12:00:03Z; local time if it has no zone), a duration (10m for 10 minutes ago) or latest`,
     );
   return formatArchiveTime(time);
 }
@@ -280,12 +291,14 @@ async function withSourceRequest(
   const { io, ctx, sourceName, options, signal } = restoreArgs;
   const activity = `restoring ${sourceName}`;
   // Backups belong to the source cluster, even when `--into` restores them into another one.
-  const { ctx: sourceCtx, store, owner } = await openBackupContext(io, options);
+  const { ctx: sourceCtx, store, owner } = await openSourceBackups(io, options);
   const isReadOnly = options.inspect === true || options.dryRun === true;
   const resolvedName =
     sourceName === "latest"
       ? await selectLatestBackup(io, { store, owner }, options.yes === true, isReadOnly)
-      : sourceName;
+      : sourceName === ARCHIVE_END
+        ? formatArchiveTime(await readArchiveEnd({ store, owner }, activity, (line) => io.log(line)))
+        : sourceName;
   const identities = readAgeIdentities(sourceCtx.topology, options.identity ?? null);
   const progressBar = new ProgressBar(io);
   const fetchAndUse = async (dir: string) => {
@@ -350,7 +363,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
   const { io, options } = invocation;
   const record = await requirePendingRestore(ctx);
   assertRestoreResumable(record);
-  const { source: sourceName, storeLocation, keepExpired } = record;
+  const { source: sourceName, storeLocation, keepExpired, fromCluster } = record;
   const signal = createInterruptAbortSignal(io, `restoring ${sourceName}`);
   const presenter = { plan: () => `resuming the restore of ${sourceName}`, ...resultPresenter, signal };
   const continueRestore = (source: RestoreSource | null) =>
@@ -372,6 +385,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
     ...options,
     keepExpired,
     force,
+    ...(fromCluster !== undefined && { fromCluster }),
     ...(storeLocation !== null && options.store === undefined && { store: storeLocation }),
   };
   return withRestoreSource({ io, ctx, sourceName, options: sourceOptions, signal }, continueRestore);
@@ -409,14 +423,14 @@ async function inspectBackup(
  */
 function renderRestorePlan(
   cluster: string,
-  { source: sourceName, keys, size, expired, ignoredProblems }: RestoreSource,
+  { source: sourceName, keys, size, expired, ignoredProblems, fromCluster }: RestoreSource,
   { record, steps }: RestorePlan,
   { colours: colors, withSteps }: { colours: Colors; withSteps: boolean },
 ): string {
   const keyCount = formatTotalKeys(keys);
   const expiredNotice = `${expired} of ${keyCount} ${expired === 1 ? "has" : "have"} expired since the data was saved`;
   const lines = [
-    `${colors.bold(sourceName)}: ${keyCount}, ${formatBytes(size.memoryBytes)} in memory; ${describeVerification(ignoredProblems, colors)}.`,
+    `${colors.bold(sourceName)}${fromCluster === undefined ? "" : ` of ${fromCluster}`}: ${keyCount}, ${formatBytes(size.memoryBytes)} in memory; ${describeVerification(ignoredProblems, colors)}.`,
     ...(expired === 0
       ? []
       : record.keepExpired

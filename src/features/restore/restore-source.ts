@@ -40,6 +40,8 @@ export interface RestoreSource extends FetchedRestoreData {
   serverVersion: string | null;
   /** Number of keys that have expired since the data was written. */
   expired: number;
+  /** The full name of the cluster that `--from-cluster` has selected. */
+  fromCluster?: string;
 }
 
 /** A request to prepare the data for a restore. `owner` is the cluster that the backups belong to. */

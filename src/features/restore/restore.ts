@@ -134,6 +134,7 @@ export async function planRestore(
     schema: 1,
     source: source.source,
     storeLocation: source.storeLocation,
+    ...(source.fromCluster !== undefined && { fromCluster: source.fromCluster }),
     phase: "aside",
     stamp: ctx.clock.now(),
     oldDataPaths: await readCurrentDataPaths(ctx),

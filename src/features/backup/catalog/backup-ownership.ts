@@ -1,10 +1,12 @@
+import { UsageError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import type { ImportedBackupOrigin, BackupOrigin, OwnBackupOrigin } from "../../../state/backup-origin.ts";
 import type { Context } from "../../../engine/context.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
 import { isImported } from "./import-policy.ts";
 
 /** Identifies the cluster that created an item in a backup store. */
-interface OriginLabel {
+export interface OriginLabel {
   cluster: string;
   origin: BackupOrigin | null;
 }
@@ -33,6 +35,8 @@ export interface BackupOwnerIdentity {
   isInHistory: (item: Pick<BackupOwnershipFields, "id" | "bytes">) => boolean;
   /** The time of the access (Unix time in ms). */
   now: number;
+  /** The cluster whose backups and chains are read in place of the owner's; see `selectSourceCluster`. */
+  source?: OriginLabel;
 }
 
 /**
@@ -65,8 +69,9 @@ export async function getClusterBackupOrigin({ runtime }: Context): Promise<Back
   return origin === null ? null : { id: origin.id, host: origin.host, directory: origin.directory };
 }
 
-/** Returns true if the owner has created or imported the backup or chain. */
+/** Returns true if the owner has created or imported the backup or chain, or has selected its cluster for reading. */
 export function isBackupOwnedBy(owner: BackupOwnerIdentity, item: BackupOwnershipFields): boolean {
+  if (owner.source !== undefined) return formatOriginName(item) === formatOriginName(owner.source);
   const isOwn =
     item.origin === null
       ? item.cluster === owner.cluster && owner.isInHistory(item)
@@ -93,7 +98,7 @@ export function selectRestoreCandidates<T extends OriginLabel>(
   own: readonly T[],
   others: readonly T[],
 ): readonly T[] {
-  if (own.length > 0 || owner.origin !== null) return own;
+  if (own.length > 0 || owner.origin !== null || owner.source !== undefined) return own;
   const sameName = others.filter(({ cluster }) => cluster === owner.cluster);
   const withOrigin = sameName.filter(({ origin }) => origin !== null);
   if (withOrigin.length === 0) return sameName;
@@ -123,6 +128,34 @@ export function groupBackupsByOriginCluster(items: readonly BackupOwnershipField
     groups.set(name, { ...group, count: group.count + 1, bytes: group.bytes + bytes });
   }
   return [...groups.values()];
+}
+
+/**
+ * Selects a cluster by its name from `formatOriginName`, or by its plain name if no other cluster has it.
+ *
+ * @throws {UsageError} that lists the choices
+ */
+export function selectOriginGroup<Group extends { name: string; cluster: string }>(
+  groups: readonly Group[],
+  name: string,
+  action: string,
+  location: string,
+): Group {
+  const exact = groups.find((group) => group.name === name);
+  const [only, ...more] = exact === undefined ? groups.filter(({ cluster }) => cluster === name) : [exact];
+  if (only !== undefined && more.length === 0) return only;
+  const names = (only === undefined ? groups : [only, ...more]).map((group) => group.name).join(", ");
+  throw new UsageError(
+    only === undefined
+      ? `${action}: ${location} has no backups from another cluster with that name`
+      : `${action}: ${location} has backups from ${more.length + 1} clusters with that name`,
+    {
+      next:
+        names === ""
+          ? advise`run ${vedette`backup list`} to see all backups in the store`
+          : advise`specify one of ${names}; ${vedette`backup list`} shows where each ran`,
+    },
+  );
 }
 
 /** Returns the JSON output that summarizes the backups of other clusters. */

@@ -1,0 +1,101 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { UsageError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
+import { isRemoteCluster, parseTopology } from "../../config/load-topology.ts";
+import type { Topology } from "../../config/topology.ts";
+import type { Context } from "../../engine/context.ts";
+import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
+import type { Io } from "../../terminal/io.ts";
+import { createCliContext } from "../../terminal/open-context.ts";
+import type { CliOptions } from "../../terminal/options.ts";
+import { peekTopology } from "../../terminal/select-topology.ts";
+import { selectSourceCluster } from "../archive/source-cluster.ts";
+import { getBackupOwnershipFields, type BackupManifest } from "../backup/backup-manifest.ts";
+import { findBackup, type BackupRepository } from "../backup/catalog/backup-catalog.ts";
+import {
+  formatOriginName,
+  isBackupOwnedBy,
+  loadBackupOwnerIdentity,
+} from "../backup/catalog/backup-ownership.ts";
+import { openBackupContext } from "../backup/open-backups.ts";
+import { isSafetyCopyId } from "../backup/safety-copies/copy-catalog.ts";
+import { openBackupStore } from "../backup/store/open-store.ts";
+import { isRestorePath } from "./restore-source.ts";
+
+/** The backups that a command reads. */
+export interface SourceBackups extends BackupRepository {
+  ctx: Context;
+  /** False for another cluster's backups and on a workstation, where the nodes' safety copies cannot be read. */
+  hasNodes: boolean;
+}
+
+/**
+ * Opens the backups that a command only reads: those of `--from-cluster`, or else the cluster's own. Also works on a
+ * workstation, without the cluster.
+ *
+ * @param openInCluster opens the context where the cluster's state is
+ */
+export async function openSourceBackups(
+  io: Io,
+  options: CliOptions,
+  openInCluster: (
+    io: Io,
+    options: CliOptions,
+  ) => Promise<Omit<SourceBackups, "hasNodes">> = openBackupContext,
+): Promise<SourceBackups> {
+  const topology = peekTopology(options);
+  const isRemote = isRemoteCluster(topology);
+  const { ctx, ...repository } = await (isRemote
+    ? openOnWorkstation(io, options, topology)
+    : openInCluster(io, options));
+  if (options.fromCluster === undefined) return { ctx, ...repository, hasNodes: !isRemote };
+  return {
+    ctx,
+    ...(await selectSourceCluster(repository, options.fromCluster, ctx.report)),
+    hasNodes: false,
+  };
+}
+
+/** Opens a remote cluster's store with a local context, which has a temporary state directory and so owns no backups. */
+async function openOnWorkstation(
+  io: Io,
+  options: CliOptions,
+  { name, engine, backup, redis }: Topology,
+): Promise<Omit<SourceBackups, "hasNodes">> {
+  if (options.store === undefined && backup.s3 === null)
+    throw new UsageError(`reading the backups of ${name}: they are in a directory inside that cluster`, {
+      next: advise`run ${vedette`backup download ID --out dump.rdb`} for ${name}, and pass that file to ${vedette`restore`} for the other cluster`,
+    });
+  const dir = mkdtempSync(join(tmpdir(), "vedette-backups-"));
+  process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
+  const local = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml").topology;
+  // The nodes' settings determine how a temporary server loads the data.
+  const ctx = createCliContext(io, options, { ...local, name, engine, backup, redis }, NO_SECRETS);
+  const store = await openBackupStore(ctx, options.store ?? null, process.cwd());
+  return { ctx, store, owner: await loadBackupOwnerIdentity(ctx) };
+}
+
+/** Throws a `UsageError` if `--from-cluster` is combined with a source that is not in the backup store. */
+export function assertInBackupStore(source: string, { fromCluster }: CliOptions): void {
+  if (fromCluster === undefined || !(isSafetyCopyId(source) || isRestorePath(source))) return;
+  throw new UsageError(`reading ${source}: --from-cluster applies only to backups and the archive`, {
+    next: "omit --from-cluster for a file or a safety copy",
+  });
+}
+
+/** Like `findBackup`, but throws if the backup is not from the cluster that `--from-cluster` has selected. */
+export async function findSourceBackup(
+  repository: BackupRepository,
+  id: string,
+  action: string,
+): Promise<BackupManifest> {
+  const { owner } = repository;
+  const backup = await findBackup(repository, id, action);
+  if (owner.source === undefined || isBackupOwnedBy(owner, getBackupOwnershipFields(backup))) return backup;
+  const selected = formatOriginName(owner.source);
+  throw new UsageError(`${action}: ${id} is a backup of ${formatOriginName(backup)}, not of ${selected}`, {
+    next: advise`omit --from-cluster, or choose a backup from ${vedette`backup list --from-cluster ${selected}`}`,
+  });
+}
