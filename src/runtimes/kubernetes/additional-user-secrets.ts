@@ -9,7 +9,7 @@ import { POD_SECRETS_DIR } from "../../render/kubernetes/pod-paths.ts";
 import { createPrivateDir, readText, replaceFile, replaceFileIfChanged } from "../../state/state-files.ts";
 import { toPasswordProblem } from "../control-plane/secrets/additional-passwords.ts";
 import { stripNewline } from "../control-plane/secrets/password-rotation-files.ts";
-import { validatePassword } from "../control-plane/secrets/password-source.ts";
+import { validatePassword } from "../../base/password-rules.ts";
 import type { KubectlOperation } from "./kubectl.ts";
 import { readSecretData } from "./kubernetes-secrets.ts";
 

@@ -25,7 +25,7 @@ import {
   requirePasswordFile,
   stripNewline,
 } from "../control-plane/secrets/password-rotation-files.ts";
-import { validatePassword } from "../control-plane/secrets/password-source.ts";
+import { validatePassword } from "../../base/password-rules.ts";
 import type { PasswordSecret } from "../runtime.ts";
 import { nullOnHttpStatus, type KubernetesApi } from "./kubernetes-api.ts";
 

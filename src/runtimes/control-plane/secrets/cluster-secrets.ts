@@ -9,12 +9,8 @@ import { getTlsFiles, type TlsFiles } from "../../../config/settings/security-se
 import { ACL_USERS, type UserPasswords, type AclUser } from "../../../config/acl-users.ts";
 import type { AdditionalPassword, Secrets } from "../../interface/credentials.ts";
 import { readText, replaceFile } from "../../../state/state-files.ts";
-import {
-  validatePassword,
-  ensureGeneratedPassword,
-  generatePassword,
-  readPassword,
-} from "./password-source.ts";
+import { validatePassword } from "../../../base/password-rules.ts";
+import { ensureGeneratedPassword, generatePassword, readPassword } from "./password-source.ts";
 import { getStatePaths } from "../../../state/state-paths.ts";
 import { getManagedPasswordFile, readRotationPasswords } from "./password-rotation-files.ts";
 import { CONTAINER_SERVER_USER } from "../../../render/compose/compose-node-service.ts";

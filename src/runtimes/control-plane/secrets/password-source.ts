@@ -2,9 +2,10 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { getErrorCode, UsageError } from "../../../base/errors.ts";
+import { toPasswordError, validatePassword, withPasswordSource } from "../../../base/password-rules.ts";
 import { advise, shell } from "../../../base/remedy.ts";
 import { readSharedUserText } from "../../../base/user-files.ts";
-import { assertNoByteOrderMark, decodeUserText, UserTextError } from "../../../base/user-text.ts";
+import { decodeUserText, UserTextError } from "../../../base/user-text.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { SecretSource } from "../../../config/settings/security-settings.ts";
 import { readText, replaceFile } from "../../../state/state-files.ts";
@@ -107,19 +108,6 @@ function readFromCommand(command: string, action: string, cwd: string): string {
   return withPasswordSource(action, () => decodeUserText(firstLine, { keepsBom: true })).split("\n")[0] ?? "";
 }
 
-/** Adds the source of a password to an error about its text. */
-function withPasswordSource<T>(action: string, read: () => T): T {
-  try {
-    return read();
-  } catch (cause) {
-    throw cause instanceof UserTextError ? toPasswordError(action, cause) : cause;
-  }
-}
-
-function toPasswordError(action: string, { message, remedy }: UserTextError): UsageError {
-  return new UsageError(`${action}: ${message}`, { next: remedy });
-}
-
 function describeCommandFailure(cause: unknown): string {
   const code = getErrorCode(cause);
   if (code === "ETIMEDOUT") return `timed out after ${PASSWORD_COMMAND_TIMEOUT_MS / 1000} s`;
@@ -149,37 +137,4 @@ function readFromFile(file: string, action: string): string {
         : "make the file readable by your user";
     throw new UsageError(action, { cause, next });
   }
-}
-
-/**
- * Validates a password and returns it.
- * @throws {UsageError} if Redis or Sentinel cannot store it
- */
-export function validatePassword(password: string, action: string): string {
-  // Applications and containers read the same source, and would send the mark as part of the password.
-  withPasswordSource(action, () => assertNoByteOrderMark(password));
-  if (password === "" || /[\r\n\0]/.test(password)) {
-    throw new UsageError(`${action}: the password must be a single non-empty line`, {
-      next: "provide only the password, on one line",
-    });
-  }
-  if (password.includes("\uFFFD")) {
-    throw new UsageError(
-      `${action}: the password is not valid UTF-8, so clients would send different bytes`,
-      {
-        next: "save the password as UTF-8, or use only letters and digits",
-      },
-    );
-  }
-  // Sentinel rewrites its file without quoting (`sentinel sentinel-pass a b`) and then fails to start from
-  // it.
-  if (/[\s"'\\]/.test(password)) {
-    throw new UsageError(
-      `${action}: the password contains spaces, quotes or backslashes, which Sentinel cannot store`,
-      {
-        next: "use a password without these characters, such as a base64 or hexadecimal string",
-      },
-    );
-  }
-  return password;
 }
