@@ -49,6 +49,7 @@ import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delive
 import { NodeScriptsTask } from "../features/lifecycle/node-scripts-task.ts";
 import { SafetyCopiesTask } from "../features/lost-writes/safety-copies-task.ts";
 import { BackupStoreWatcher } from "../features/backup/store-watch-task.ts";
+import { CredentialsSaver } from "../features/backup/credentials/credentials-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
 import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";
 import { createMigrationTask } from "../features/kubernetes/migration-task.ts";
@@ -208,6 +209,7 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
   return [
     new KeyCountDropMonitor(ctx),
     new BackupStoreWatcher(ctx),
+    new CredentialsSaver(ctx),
     new SafetyCopiesTask(ctx),
     new NodeScriptsTask(ctx),
     new AlertDeliveryFailureMonitor(topology, runtime, report),

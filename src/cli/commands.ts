@@ -39,13 +39,20 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
       ["--accept <risks>", "apply settings that can lose data: `eviction`, `durability` (comma-separated)"],
       ["--no-supervisor", "do not start the supervisor"],
+      [
+        "--credentials-from <name>",
+        "start a replacement with the passwords and CA that this cluster has saved",
+      ],
+      ["--identity <file>", "age identity that decrypts them (default: backup.identityFile)"],
+      ["--store <location>", "directory or s3://bucket/folder that has them (default: the configured store)"],
       OVERWRITE_REVISION_OPTION,
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    hiddenFlags: CONSOLE_JOB_FLAGS,
+    hiddenFlags: [...CONSOLE_JOB_FLAGS, "--credentials-file <file>"],
     runs: UP_ROUTES,
-    load: async () => (await import("../features/lifecycle/up-command.ts")).runUpCommand,
+    load: async () =>
+      (await import("../features/backup/credentials/up-credentials-command.ts")).runUpWithCredentialsCommand,
   },
   {
     usage: "down",

@@ -23,6 +23,7 @@ export function assertPathArgumentsLiteral(
     "--from-file": fromFile,
     "--into": into,
     "--webhook-file": webhookFile,
+    "--credentials-file": options.credentialsFile,
     "--export": options.export,
     "--store": store?.includes("://") === true ? undefined : store,
     // An image name can look like a remote location.

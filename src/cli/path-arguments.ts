@@ -18,7 +18,9 @@ export function listPathArguments(
   return [
     ...(command === "restore" ? args.filter(isRestorePath) : []),
     ...(command === "support-bundle" && out === undefined ? ["."] : []),
-    ...[out, report, identity, fromFile, into, webhookFile, options.export].flatMap((path) => path ?? []),
+    ...[out, report, identity, fromFile, into, webhookFile, options.export, options.credentialsFile].flatMap(
+      (path) => path ?? [],
+    ),
     ...(store === undefined || store.includes("://") ? [] : [store]),
   ];
 }

@@ -26,3 +26,8 @@ export function findBackupLocationRisk({
     remedy: advise`set ${setting("backup.s3")} to store backups elsewhere`,
   };
 }
+
+/** Returns true if the backups are encrypted, and the cluster has a password or a certificate. */
+export function shouldSaveCredentials({ backup, security }: Topology): boolean {
+  return backup.recipients.length > 0 && (security.auth !== "off" || security.tls !== null);
+}

@@ -237,6 +237,8 @@ export interface RecordedOperationsAndIncidents {
   prune?: ScheduledTaskStatus | null;
   /** Null or absent before the first backup. */
   backupInventory?: BackupInventory | null;
+  /** Null or absent unless the last attempt to save the passwords and the CA in the backup store has failed. */
+  credentialsFailure?: { location: string; error: string } | null;
   /** The state of scheduled restore drills. */
   drill?: ScheduledTaskStatus | null;
   /** Null or absent before AOF archiving has run for the first time. */

@@ -366,6 +366,14 @@ export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismis
   schema: z.record(z.string(), z.object({ reason: z.string(), by: z.string(), at: z.number() })),
 };
 
+/** Why the passwords and the CA could not be saved in the backup store. Absent after a success. */
+export const CREDENTIALS_FAILURE_RECORD: StateRecord<{ location: string; error: string }> = {
+  name: "run/credentials-failure",
+  scope: "host",
+  ifDamaged: "rebuild",
+  schema: z.object({ location: z.string(), error: z.string() }),
+};
+
 /** The backups that the supervisor looks for in the store. */
 export const BACKUP_INVENTORY_RECORD: StateRecord<BackupInventory> = {
   name: "run/backup-inventory",

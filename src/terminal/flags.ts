@@ -43,6 +43,7 @@ export const FLAGS = [
   "--census",
   "--client <name>",
   "-c, --clients <count>",
+  "--credentials-from <name>",
   "-d, --data-size <bytes>",
   "--db <numbers>",
   "--delete",
@@ -106,6 +107,7 @@ export const FLAGS = [
 
   // Hidden, and passed only by Vedette's own processes
   "--confirmed <impacts>", // the impacts that the user confirmed in the console, one per line
+  "--credentials-file <file>", // the decrypted credentials that a workstation has sent to a host
   "--eviction-checked",
   "--expired",
   "--if-due",

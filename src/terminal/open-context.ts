@@ -110,16 +110,23 @@ export async function openContextForPlan(
   return createCliContext(io, options, topology, readSecretsForPlan(topology));
 }
 
-/** Returns an operation that generates the missing secrets after the confirmation, and then runs with them. */
+/**
+ * Returns an operation that generates the missing secrets after the confirmation, and then runs with them.
+ * @param installSecrets first writes the secrets that must not be generated
+ */
 export function withGeneratedSecrets<Request, Plan extends object, Result extends object>(
   { io, options }: Pick<Invocation, "io" | "options">,
   operation: Operation<Request, Plan, Result>,
+  installSecrets?: () => Promise<void>,
 ): Operation<Request, Plan, Result> {
   return {
     ...operation,
     run: async ({ topology }, ...args) => {
       assertStateDirUsable(topology, getStatePaths(topology));
-      const generate = () => ensureSecrets(topology, Date.now(), (line) => io.log(line));
+      const generate = async () => {
+        await installSecrets?.();
+        await ensureSecrets(topology, Date.now(), (line) => io.log(line));
+      };
       await (RUNTIME_TRAITS[topology.runtime].replicatesState
         ? synchronizeSecrets(topology, options.excludeHost ?? [], generate)
         : generate());

@@ -1,5 +1,6 @@
 import type { BackupSettings } from "../../config/settings/backup-settings.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";
+import { shouldSaveCredentials } from "../backup-location.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { advise, APPLY_CONFIG, setting, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
@@ -13,6 +14,7 @@ export function checkBackups(view: SnapshotWithTopology): Finding[] {
     checkScheduledBackup(view),
     checkNewestBackup(view),
     checkBackupPruning(view),
+    checkSavedCredentials(view),
     checkArchiveSpace(view) ?? checkArchiveLag(view),
     checkRestoreDrill(view),
   ].filter((each) => each !== null);
@@ -50,6 +52,15 @@ function checkBackupPruning({ topology, snapshot: { prune } }: SnapshotWithTopol
   return createFinding("PRUNE_FAILED", "warning", null, {
     message: `pruning old backups failed at ${new Date(prune.at).toISOString()}: ${prune.error}`,
     action: advise`fix the cause, then run ${vedette`backup --scheduled`}`,
+  });
+}
+
+function checkSavedCredentials({ topology, snapshot }: SnapshotWithTopology): Finding | null {
+  const { credentialsFailure: failure } = snapshot;
+  if (!shouldSaveCredentials(topology) || failure?.location !== getBackupStoreLocation(topology)) return null;
+  return createFinding("CREDENTIALS_NOT_SAVED", "warning", null, {
+    message: `the current passwords and CA could not be saved in the backup store: ${failure.error}`,
+    action: advise`fix the cause; the supervisor retries every 30 s, and ${vedette`backup`} saves them too`,
   });
 }
 

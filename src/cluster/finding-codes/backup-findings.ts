@@ -54,6 +54,17 @@ export const BACKUP_FINDINGS = {
     action:
       "Fix the cause in the message, then run `vedette backup --scheduled`. With S3 Object Lock, set `backup.keep` to keep backups for longer than the lock.",
   },
+  CREDENTIALS_NOT_SAVED: {
+    rank: 755,
+    reportedBy: "status",
+    group: "backups",
+    severities: ["warning"],
+    risk: "if the cluster is lost, its clients may need new passwords and a new CA",
+    meaning:
+      "The backups are encrypted, but the current passwords and CA could not be saved in the backup store. The store may have older ones.",
+    action:
+      "Fix the cause in the message. The supervisor retries every 30 seconds, and `vedette backup` saves them too.",
+  },
   ARCHIVE_BEHIND: {
     rank: 750,
     reportedBy: "status",

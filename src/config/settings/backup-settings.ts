@@ -125,7 +125,7 @@ const BACKUP_KEYS = {
   recipients: definePlainValueKey<string[]>(
     createRecipientsSchema,
     [],
-    "The age public keys for which backups are encrypted; default: no encryption",
+    "The age public keys for which backups, and a copy of the passwords and the CA, are encrypted; default: no encryption",
     (given) => given.join(", ") || "none",
   ),
   identityFile: defineFileKey("A file with the age private keys that decrypt backups"),

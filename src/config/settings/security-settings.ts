@@ -1,5 +1,5 @@
 import { basename, join } from "node:path";
-import type { ApplicationAcl } from "../acl-users.ts";
+import { ACL_USERS, type AclUser, type ApplicationAcl } from "../acl-users.ts";
 import type { FileOrigin } from "../value-resolver.ts";
 
 export const AUTH_MODES = ["off", "password", "acl"] as const;
@@ -80,6 +80,11 @@ export function getTlsFiles({ providedFiles, dir }: TlsSettings, identity: strin
   );
 }
 
+/** Returns the paths of the generated CA's certificate and key. */
+export function getCaFiles({ dir }: TlsSettings): Pick<TlsFiles, "cert" | "key"> {
+  return { cert: join(dir, "ca.crt"), key: join(dir, "ca.key") };
+}
+
 /**
  * Describes where the user must replace a provided TLS file: its path, or its entry in a Kubernetes Secret.
  */
@@ -93,6 +98,15 @@ export function describeTlsFileLocation({ secret }: TlsSettings, file: string): 
  */
 export function getSecretFilePath(source: SecretSource | null): string | null {
   return source?.from === "file" || source?.from === "generated" ? source.path : null;
+}
+
+/** Lists the users that have a password of their own, each with the name of its file in `secrets/` and its key in a Secret. */
+export function listPasswordNames({
+  auth,
+  application,
+}: SecuritySettings): { user: AclUser; name: string }[] {
+  if (auth !== "acl") return auth === "off" ? [] : [{ user: "application", name: "password" }];
+  return ACL_USERS.map((user) => ({ user, name: user === "application" ? application.name : user }));
 }
 
 /** Returns the environment variables that hold the passwords of the application and the additional users. */

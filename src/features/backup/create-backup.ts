@@ -22,6 +22,7 @@ import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
 import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-rdb.ts";
+import { saveCredentialsWithBackup } from "./credentials/save-credentials.ts";
 import { assertSpaceForBackup } from "./free-space.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import {
@@ -64,6 +65,7 @@ export async function createBackup(
     const origin = await getClusterBackupOrigin(ctx);
     const cluster = formatOriginName({ cluster: ctx.topology.name, origin });
     await request.store.prepare(cluster);
+    await saveCredentialsWithBackup(ctx, request.store);
     return withPrivateTempDir(ctx.topology, "backup", async (dir) => {
       const rdb = join(dir, "dump.rdb");
       const { epoch } = snapshot;

@@ -58,6 +58,8 @@ import { findPreviousDeployment, revertDeployment } from "./revert-deployment.ts
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { listAutomaticRebootWarnings } from "../../cluster/automatic-reboots.ts";
 import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/additional-passwords.ts";
+import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
+import { runUpOnHostWithCredentials } from "./send-credentials.ts";
 import { checkDowngrade } from "./deployed-build.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
@@ -68,6 +70,8 @@ export interface DeployingCommand {
   isUp?: boolean;
   /** An edit whose plan the user has confirmed. It is deployed, and saved once the command is about to run. */
   edit?: ConfigEdit;
+  /** The saved credentials with which `up` starts the cluster. */
+  credentials?: ClusterCredentials;
 }
 
 /**
@@ -122,7 +126,9 @@ export async function runDeployingCommand(
     command.edit?.write();
     assertLocked();
     await recordRevision(preflight);
-    const code = await runOnHost(invocation, session, argv);
+    const code = await (command.credentials === undefined
+      ? runOnHost(invocation, session, argv)
+      : runUpOnHostWithCredentials(invocation, session, argv, command.credentials));
     if (code === 0) await removeLeftovers(preflight);
     return lockOutLostHosts(invocation, session, removal, code);
   });

@@ -5,6 +5,9 @@ import { parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
 import { selectCommandHost } from "./forward-command.ts";
 import { createHostTransferTarget } from "./host-transfers.ts";
+import { assertHostsHaveNoOtherCredentials, stripCredentialsOptions } from "./send-credentials.ts";
+import { loadRequestedCredentials } from "../backup/credentials/load-credentials.ts";
+import { prepareSuppliedPasswords } from "../backup/credentials/up-credentials-command.ts";
 import { runUpgradeToTargetCommand } from "./upgrade-target-command.ts";
 
 /** Runs a command on one host, and transfers the files that it names. */
@@ -48,8 +51,14 @@ export const forwardAdoptToHost: WorkstationHandler = async (invocation, argv) =
   runWithExternalPassword(argv, await selectTransferTarget(invocation));
 
 /** Implements `vedette up` on a workstation. */
-export const runHostsUpCommand: WorkstationHandler = (invocation, argv) =>
-  runDeployingCommand(invocation, { argv, isUp: true });
+export const runHostsUpCommand: WorkstationHandler = async (invocation, argv) => {
+  const { topology } = invocation;
+  const credentials = await loadRequestedCredentials(invocation, topology);
+  if (credentials === null) return runDeployingCommand(invocation, { argv, isUp: true });
+  await assertHostsHaveNoOtherCredentials(invocation, credentials);
+  if (!prepareSuppliedPasswords(invocation, topology, credentials)) return 0;
+  return runDeployingCommand(invocation, { argv: stripCredentialsOptions(argv), isUp: true, credentials });
+};
 
 /** Implements `vedette restart` on a workstation. */
 export const runHostsRestartCommand: WorkstationHandler = async (invocation, argv) => {

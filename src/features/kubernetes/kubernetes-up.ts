@@ -25,6 +25,7 @@ import type { Context } from "../../engine/context.ts";
 import { resolveUpgradeImage, prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import { buildPreflightReport, type PreflightReport } from "../upgrade/preflight/preflight-report.ts";
 import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-policy.ts";
+import { publishEncryptedCa } from "./credential-secrets.ts";
 import { checkPodsCanResync } from "./restart-dry-run.ts";
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
@@ -83,7 +84,7 @@ async function getPodEvictionWarning(deployed: Topology, topology: Topology): Pr
 
 /** Deploys the topology. Asks first if that would evict keys or lower the durability. */
 export const startPodsOperation: Operation<
-  RiskConsent,
+  RiskConsent & Pick<KubernetesStartOptions, "onChecked">,
   { evictsKeys: boolean },
   { healthy: boolean },
   KubectlContext
@@ -94,7 +95,9 @@ export const startPodsOperation: Operation<
     for (const { name, text } of risks) if (consent.accepted.includes(name)) report(`warning: ${text}`);
     return { plan: { evictsKeys: risks.some(({ name }) => name === "eviction") }, question };
   },
-  run: async (ctx, _, plan) => ({ healthy: await startOnKubernetes(ctx, plan) }),
+  run: async (ctx, { onChecked }, plan) => ({
+    healthy: await startOnKubernetes(ctx, { ...plan, onChecked }),
+  }),
 };
 
 interface KubernetesStartOptions {
@@ -106,7 +109,7 @@ interface KubernetesStartOptions {
   /** True if the user has accepted the result of `getPodEvictionWarning`. */
   evictsKeys?: boolean;
   /** Runs after the last check that can refuse the deployment, and before the first change. */
-  onChecked?: () => void;
+  onChecked?: (() => void | Promise<void>) | undefined;
 }
 
 /** Applies the topology to Kubernetes and returns whether the cluster is healthy afterward. */
@@ -123,13 +126,19 @@ async function startOnKubernetes(
   }
   const objects = await renderDeployableObjects(topology, report);
   for (const warning of await listDeploymentWarnings(topology)) report(`warning: ${warning}`);
-  onChecked?.();
+  await onChecked?.();
   await prepareImageUpgrade({ topology, report }, images, isRollback);
   if (evictsKeys && pods > 0) await applyMemorySettings({ topology, report });
   // All pods terminate at once, and a removed master waits only a minute for the first node to restart and resync.
   if (pods > 1 && topology.redis.nodes.length === 1)
     await moveMasterToFirstNode({ topology, report }, "it is the only node that remains");
-  await deployToKubernetes(topology, objects, report, () => startStoppedNodes(topology, report));
+  await deployToKubernetes(
+    topology,
+    objects,
+    report,
+    () => startStoppedNodes(topology, report),
+    publishEncryptedCa,
+  );
   report("waiting for all nodes to join the cluster");
   await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", KUBERNETES_STARTUP_TIMEOUT);
   const hasQuorum = () => succeedsInSupervisorPod(topology, "sentinel-status");

@@ -13,6 +13,9 @@ import {
   type KubectlContext,
 } from "./kubernetes-up.ts";
 import { previewDeployChanges } from "../../runtimes/kubernetes/deploy.ts";
+import { KubectlOperation } from "../../runtimes/kubernetes/kubectl.ts";
+import { loadRequestedCredentials } from "../backup/credentials/load-credentials.ts";
+import { prepareCredentialSecrets } from "./credential-secrets.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderRestartResult, renderRestartPlan, parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { assertSingleUpgradeTarget } from "../upgrade/upgrade-command.ts";
@@ -41,6 +44,10 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
       "omit --no-supervisor: all commands run in the supervisor's pod",
     );
   const consent = getRiskConsent(invocation);
+  const credentials = await loadRequestedCredentials(invocation, topology);
+  const kubectl = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
+  const prepared = credentials && (await prepareCredentialSecrets(kubectl, credentials));
+  for (const warning of prepared?.warnings ?? []) io.log(`warning: ${warning}`);
   if (options.dryRun === true) {
     const changes = await previewDeployChanges(topology);
     for (const { text } of await listPodConfigRisks(topology)) io.log(`warning: ${text}`);
@@ -52,7 +59,8 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
   let isHealthy: boolean | undefined;
   // The output of `status` is this command's result.
   const silent = { io: { ...io, out: () => {} }, options };
-  const code = await runOperationInCli(silent, createRemoteContext(invocation), startPodsOperation, consent, {
+  const request = { ...consent, onChecked: prepared?.createSecrets };
+  const code = await runOperationInCli(silent, createRemoteContext(invocation), startPodsOperation, request, {
     result: () => "",
     afterResult: ({ healthy }) => void (isHealthy = healthy),
   });

@@ -25,8 +25,14 @@ import { upOperation } from "./up.ts";
 import { getRiskConsent } from "./eviction-check.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
-/** Implements `vedette up`: starts the cluster, or its missing parts, and applies configuration changes. */
-export async function runUpCommand(invocation: Invocation): Promise<number> {
+/**
+ * Implements `vedette up`: starts the cluster, or its missing parts, and applies configuration changes.
+ * @param installSecrets see `withGeneratedSecrets`
+ */
+export async function runUpCommand(
+  invocation: Invocation,
+  installSecrets?: () => Promise<void>,
+): Promise<number> {
   const { io, options } = invocation;
   const warn = (line: string) => io.log(line);
   const ctx = await openContextForPlan(io, options, warn);
@@ -37,7 +43,8 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
     io.log(
       `the temporary AWS credentials (AWS_SESSION_TOKEN) expire within hours, after which every scheduled backup will fail; run ${formatAdvice(vedette`up`)} with long-lived credentials, such as those of a dedicated backup user, or use the host's IAM role`,
     );
-  return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, upOperation), request, {
+  const operation = withGeneratedSecrets(invocation, upOperation, installSecrets);
+  return runOperationInCli(invocation, ctx, operation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("up", steps, colors),
     result: ({ steps, ms, snapshot }, colors) =>
       renderUpSummary(ctx.topology, snapshot, {

@@ -68,18 +68,21 @@ const WORKLOAD_KINDS = "statefulsets,deployments";
  * @param report receives progress messages
  * @param onSupervisorReady runs once the supervisor's pod is ready, and does what the other pods need to
  *   become ready
+ * @param onSecretsReady runs once the Secrets exist, before any pod is created or replaced
  */
 export async function deployToKubernetes(
   topology: Topology,
   rendered: readonly KubernetesObject[],
   report: (line: string) => void,
   onSupervisorReady: () => Promise<void>,
+  onSecretsReady?: (operation: KubectlOperation) => Promise<void>,
 ): Promise<void> {
   const operation = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
   const objects = await addBootstrapDeadline(operation, rendered);
   await ensureUsersSecret(operation);
   await ensureConsoleSecret(operation);
   await ensureTlsSecret(operation, objects);
+  await onSecretsReady?.(operation);
   report(`applying ${objects.length} Kubernetes objects`);
   await operation.apply(objects);
   report("waiting for the pods: new pods start in parallel, and changed pods are replaced one at a time");

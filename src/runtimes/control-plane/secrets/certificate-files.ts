@@ -1,6 +1,5 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { checkServerIdentity } from "node:tls";
 import { describeError, VedetteError, UsageError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
@@ -33,6 +32,7 @@ import { formatList } from "../../../cluster/cluster-view.ts";
 import { CONSOLE_ID, isConsoleOnLoopback } from "../../../config/settings/console-settings.ts";
 import { PROXY_ID } from "../../../config/settings/proxy-settings.ts";
 import {
+  getCaFiles,
   getTlsFiles,
   type TlsFiles,
   type TlsSettings,
@@ -114,7 +114,7 @@ export async function ensureCertificates(
 }
 
 async function loadOrCreateCa({ name }: Topology, tls: TlsSettings, now: number): Promise<PemKeyPair> {
-  const files = { cert: getTlsFiles(tls, "client").ca, key: join(tls.dir, "ca.key") };
+  const files = getCaFiles(tls);
   const [cert, key] = [readText(files.cert), readText(files.key)];
   if (cert !== null && key !== null) return { cert, key };
   if (cert !== null)
