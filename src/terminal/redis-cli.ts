@@ -35,14 +35,21 @@ export function buildRedisCliCommand(
 /**
  * Runs redis-cli attached to the terminal and returns its exit code, or 128 plus the signal number, as a
  * shell does.
+ *
+ * @param forwardedSignals the signals that end redis-cli, for a caller that handles them and so survives them
  */
-export async function runRedisCli(command: RedisCliCommand): Promise<number> {
+export async function runRedisCli(
+  command: RedisCliCommand,
+  forwardedSignals: readonly NodeJS.Signals[] = [],
+): Promise<number> {
   // Ctrl-C reaches both processes. Let redis-cli handle it, and keep running until redis-cli exits.
   const ignore = () => {};
   process.on("SIGINT", ignore);
+  const child = spawn(command.binary, command.args, { stdio: "inherit", env: command.env });
+  const forward = (signal: NodeJS.Signals) => void child.kill(signal);
+  for (const name of forwardedSignals) process.on(name, forward);
   try {
     return await new Promise<number>((resolve, reject) => {
-      const child = spawn(command.binary, command.args, { stdio: "inherit", env: command.env });
       child.once("error", (cause) => reject(new VedetteError(`starting ${command.binary}`, { cause })));
       child.once("exit", (code, signal) =>
         resolve(signal === null ? (code ?? 1) : 128 + constants.signals[signal]),
@@ -50,5 +57,6 @@ export async function runRedisCli(command: RedisCliCommand): Promise<number> {
     });
   } finally {
     process.off("SIGINT", ignore);
+    for (const name of forwardedSignals) process.off(name, forward);
   }
 }

@@ -46,6 +46,8 @@ export function openTerminal(line: string, cwd: string, variables: NodeJS.Proces
       matchedUpTo = output.indexOf(text, matchedUpTo) + text.length;
       child.stdin.write(keys);
     },
+    /** Closes the terminal, as a lost connection does. */
+    hangUp: () => void child.kill("SIGKILL"),
     /** Waits until the command line has finished, and returns all that the terminal has shown. */
     readAll: () => closed.then(() => output),
   };

@@ -4,10 +4,10 @@ import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, joinAdvice, vedette } from "../../base/remedy.ts";
 import { formatBytes } from "../../base/units.ts";
-import { withTaskLock, type Context } from "../../engine/context.ts";
+import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
-import { withPrivateTempDir, withUnlockedTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
+import { withUnlockedTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, type Io } from "../../terminal/io.ts";
@@ -35,6 +35,7 @@ import {
   requireKeyRestoreMaster,
   restoreKeysOperation,
 } from "./keys/restore-keys.ts";
+import { RestoreLock } from "./restore-lock.ts";
 import { readArchiveEnd } from "./latest-time.ts";
 import { assertInBackupStore, openSourceBackups } from "./open-source-backups.ts";
 import { withScratchServer } from "../backup/verification/scratch-server.ts";
@@ -122,7 +123,10 @@ export async function runRestoreCommand(
     signal: createInterruptAbortSignal(io, `restoring ${sourceName}`),
   };
   if (options.inspect === true)
-    return withRestoreSource(restoreArgs, (source) => inspectBackup(restoreArgs, source, passthroughArgs));
+    return withRestoreSource(restoreArgs, async (source, lock) => {
+      await lock.release();
+      return inspectBackup(restoreArgs, source, passthroughArgs);
+    });
   await assertNoPendingRestore(ctx, `restoring ${sourceName}`);
   const request = {
     node: options.node ?? null,
@@ -130,7 +134,7 @@ export async function runRestoreCommand(
     ignoreCapacity: options.ignoreCapacity === true,
   };
   const withSteps = options.dryRun === true || options.yes !== true;
-  return withRestoreSource(restoreArgs, (source) => {
+  return withRestoreSource(restoreArgs, (source, lock) => {
     const renderPlan = (proposed: RestorePlan, colors: Colors) =>
       renderRestorePlan(ctx.topology.name, source, proposed, { colours: colors, withSteps });
     const presenter = { plan: renderPlan, ...resultPresenter, signal: restoreArgs.signal };
@@ -140,6 +144,7 @@ export async function runRestoreCommand(
       withGeneratedSecrets(invocation, restoreOperation),
       { source, ...request },
       presenter,
+      lock.confirm,
     );
   });
 }
@@ -209,7 +214,7 @@ async function restoreKeys(
   const { lostWrites: id } = options;
   const lostWrites = id === undefined ? undefined : await readLostKeys(ctx, id, action);
   const signal = createInterruptAbortSignal(io, action);
-  return withSourceRequest({ io, ctx, sourceName, options, signal }, (request, progressBar) => {
+  return withSourceRequest({ io, ctx, sourceName, options, signal }, (request, progressBar, lock) => {
     const onProgress = (phase: string, done: number, total: number) => {
       if (options.json !== true) progressBar.show({ phase, done, total, unit: "keys" });
       if (total === 0) progressBar.clear();
@@ -231,6 +236,7 @@ async function restoreKeys(
           result: renderKeyRestoreResult,
           hasFailed: isKeyRestoreIncomplete,
         },
+        lock.confirm,
       );
     });
   });
@@ -265,14 +271,14 @@ function resolveSourceName(id: string | undefined, options: CliOptions): string 
 /** Fetches and verifies the backup, then calls `use` with it. */
 function withRestoreSource(
   restoreArgs: RestoreArgs,
-  use: (source: RestoreSource) => Promise<number>,
+  use: (source: RestoreSource, lock: RestoreLock) => Promise<number>,
 ): Promise<number> {
-  return withSourceRequest(restoreArgs, async (request, progressBar) => {
+  return withSourceRequest(restoreArgs, async (request, progressBar, lock) => {
     const source = await prepareRestoreSource(request);
     progressBar.clear();
     printWarnings(restoreArgs.io, listSourceWarnings(source));
     request.signal.throwIfAborted();
-    return use(source);
+    return use(source, lock);
   });
 }
 
@@ -286,7 +292,7 @@ function printWarnings(io: Io, warnings: readonly string[]): void {
  */
 async function withSourceRequest(
   restoreArgs: RestoreArgs,
-  use: (request: RestoreSourceRequest, progressBar: ProgressBar) => Promise<number>,
+  use: (request: RestoreSourceRequest, progressBar: ProgressBar, lock: RestoreLock) => Promise<number>,
 ): Promise<number> {
   const { io, ctx, sourceName, options, signal } = restoreArgs;
   const activity = `restoring ${sourceName}`;
@@ -301,6 +307,7 @@ async function withSourceRequest(
         : sourceName;
   const identities = readAgeIdentities(sourceCtx.topology, options.identity ?? null);
   const progressBar = new ProgressBar(io);
+  const lock = new RestoreLock(ctx, signal);
   const fetchAndUse = async (dir: string) => {
     const onBytes = (done: number, total: number) => {
       if (options.json !== true) progressBar.show({ phase: "fetching", done, total, unit: "bytes" });
@@ -317,13 +324,15 @@ async function withSourceRequest(
       sourceCtx,
       cwd: process.cwd(),
     };
-    return use({ ctx, ...sourceOptions, dir, action: activity, signal, onBytes }, progressBar);
+    return use({ ctx, ...sourceOptions, dir, action: activity, signal, onBytes }, progressBar, lock);
   };
-  const running =
-    options.dryRun === true
-      ? withUnlockedTempDir(ctx.topology, fetchAndUse)
-      : withTaskLock(ctx, "backup", () => withPrivateTempDir(ctx.topology, "backup", fetchAndUse));
-  return running.finally(() => progressBar.clear());
+  if (options.dryRun !== true) await lock.acquire();
+  try {
+    return await withUnlockedTempDir(ctx.topology, fetchAndUse);
+  } finally {
+    progressBar.clear();
+    await lock.release();
+  }
 }
 
 /**
@@ -413,7 +422,10 @@ async function inspectBackup(
     const terminal = io.terminal && io.interactive;
     const { path, args } = await ctx.runtime.binaries.resolve("redis-cli", { dir: dirname(rdb), terminal });
     const { REDISCLI_AUTH: _clusterPassword, ...env } = process.env; // the temporary server has no password
-    return runRedisCli({ binary: path, args: [...args, "-s", socket, ...command], env });
+    return runRedisCli({ binary: path, args: [...args, "-s", socket, ...command], env }, [
+      "SIGTERM",
+      "SIGHUP",
+    ]);
   });
 }
 

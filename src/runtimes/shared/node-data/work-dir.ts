@@ -17,6 +17,7 @@ export async function withPrivateTempDir<T>(
 ): Promise<T> {
   const root = join(stateDir, lock === "archive" ? "archive-work" : "work");
   await rm(root, { recursive: true, force: true });
+  await deleteAbandonedDryRuns(stateDir);
   await mkdir(root, { recursive: true, mode: 0o700 });
   const dir = await mkdtemp(join(root, "rdb-"));
   try {
@@ -27,9 +28,9 @@ export async function withPrivateTempDir<T>(
 }
 
 /**
- * Like `withPrivateTempDir`, for a dry run, which holds no lock and must not create the state directory. Prefers
+ * Like `withPrivateTempDir`, for a command that does not hold the lock throughout. It creates no state directory, but prefers
  * that directory if it exists, because the system's temporary directory may be too small for a dump. Leftovers
- * of killed dry runs are deleted first.
+ * of killed commands are deleted first.
  */
 export async function withUnlockedTempDir<T>(
   { stateDir }: Topology,
