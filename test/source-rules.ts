@@ -134,7 +134,7 @@ const PURE_FILES = [
   /^src\/features\/restore\/(capacity-problems|data-files|rollback-source)\.ts$/,
   /^src\/features\/connect\/(?:snippets|recipes)\//,
   /^src\/features\/diagnostics\/doctor\/(acl-excess|diagnose|diagnosis|production-checklist)\.ts$/,
-  /^src\/features\/diagnostics\/doctor\/(relative-time|setting-drift)\.ts$/,
+  /^src\/features\/diagnostics\/doctor\/(checklist-result|relative-time|setting-drift)\.ts$/,
   /^src\/features\/drills\/(drill-(metrics|results|scenarios?)|failover-timings|benchmark\/benchmark-plan)\.ts$/,
   /^src\/features\/hosts\/(deployed-build|deployment-revision|distribution-units)\.ts$/,
   /^src\/features\/lifecycle\/(initial-master|start-preconditions|systemd-unit)\.ts$/,

@@ -117,6 +117,13 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     load: async () => (await import("../features/recovery/import-command.ts")).runBackupImportCommand,
   },
   {
+    usage: "test-restore",
+    summary: "restore the archive, or else the newest backup, into a temporary server; changes nothing",
+    options: [IDENTITY_OPTION, FROM_CLUSTER_OPTION, STORE_OPTION, JSON_OPTION],
+    runs: READS_BACKUPS_WITH_TEMPORARY_SERVER,
+    load: async () => (await import("../features/recovery/test-restore-command.ts")).runTestRestoreCommand,
+  },
+  {
     usage: "restore [id]",
     summary: "replace all data with a backup or any RDB file, or copy some of its keys (--keys)",
     argument: "ID of a backup or safety copy, `latest`, or the path of an RDB file",

@@ -315,6 +315,12 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
       ["--hosts <destinations>", "with --production on hosts: the SSH destinations, separated by commas"],
       ["--webhook-file <file>", "with --production on hosts: a file with the URL that receives alerts"],
       ["--image <image>", "with --production on Kubernetes: the Vedette image"],
+      ["--store <location>", "with --production, optional: a bucket at another site, as s3://bucket/folder"],
+      ["--recipient <key>", "with --production, optional: the age public key that encrypts backups"],
+      [
+        "--heartbeat-file <file>",
+        "with --production on hosts, optional: a file with the URL of a dead man's switch",
+      ],
       JSON_OPTION,
     ],
     runs: INIT_ROUTES,

@@ -24,6 +24,7 @@ export function assertPathArgumentsLiteral(
     "--into": into,
     "--webhook-file": webhookFile,
     "--credentials-file": options.credentialsFile,
+    "--heartbeat-file": options.heartbeatFile,
     "--export": options.export,
     "--store": store?.includes("://") === true ? undefined : store,
     // An image name can look like a remote location.

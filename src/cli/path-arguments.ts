@@ -14,13 +14,21 @@ export function listPathArguments(
   command: string,
   { args, options }: Pick<Invocation, "args" | "options">,
 ): string[] {
-  const { out, report, identity, fromFile, into, store, webhookFile } = options;
+  const { out, report, identity, fromFile, into, store, webhookFile, heartbeatFile } = options;
   return [
     ...(command === "restore" ? args.filter(isRestorePath) : []),
     ...(command === "support-bundle" && out === undefined ? ["."] : []),
-    ...[out, report, identity, fromFile, into, webhookFile, options.export, options.credentialsFile].flatMap(
-      (path) => path ?? [],
-    ),
+    ...[
+      out,
+      report,
+      identity,
+      fromFile,
+      into,
+      webhookFile,
+      heartbeatFile,
+      options.export,
+      options.credentialsFile,
+    ].flatMap((path) => path ?? []),
     ...(store === undefined || store.includes("://") ? [] : [store]),
   ];
 }

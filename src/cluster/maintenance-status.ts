@@ -25,6 +25,16 @@ export interface ScheduledTaskStatus {
   isRequested?: true;
 }
 
+/** The last restore test of the cluster's own data that passed or failed. One with an unknown result is not recorded. */
+export interface RestoreTestStatus {
+  /** When the test started (wall clock ms). */
+  at: number;
+  /** The backup store that it read. */
+  location: string;
+  /** Why it failed, or null if it passed. */
+  error: string | null;
+}
+
 /** A switchover that was scheduled with `vedette switchover --at`. It is deleted when it succeeds. */
 export interface SwitchoverSchedule {
   /** Distinguishes this schedule from a later one. */
@@ -239,8 +249,10 @@ export interface RecordedOperationsAndIncidents {
   backupInventory?: BackupInventory | null;
   /** Null or absent unless the last attempt to save the passwords and the CA in the backup store has failed. */
   credentialsFailure?: { location: string; error: string } | null;
-  /** The state of scheduled restore drills. */
+  /** The state of scheduled restore tests. */
   drill?: ScheduledTaskStatus | null;
+  /** Null or absent before the first restore test. Read it with `getLastRestoreTest`. */
+  restoreTest?: RestoreTestStatus | null;
   /** Null or absent before AOF archiving has run for the first time. */
   archive?: AofArchiveStatus | null;
   /** The nodes that have used more than half of their space for the files that a late archive needs. */

@@ -88,11 +88,17 @@ export interface ProductionSettings {
   webhookFile: string;
   /** The Vedette image for Kubernetes. */
   image: string;
+  /** The S3 URL of the backup store. */
+  store: string | null;
+  /** The age public key for which backups are encrypted. */
+  recipient: string | null;
+  /** The path of the file with the URL of a dead man's switch, which may be a secret. */
+  heartbeatFile: string | null;
 }
 
 /** Returns the configuration file that `vedette init --production` writes. It does not validate the settings. */
 export function renderProductionConfig(settings: ProductionSettings, schemaPath: string | null): string {
-  const { placement, alerting } = PRODUCTION_SECTIONS[settings.runtime](settings);
+  const { placement, decryption, alerting } = PRODUCTION_SECTIONS[settings.runtime](settings);
   return `${renderHeader(schemaPath)}
 # Choose the name and the engine before the first start.
 name: ${toYamlScalar(settings.name)}
@@ -108,10 +114,10 @@ durability: fenced # a master without replicas rejects writes
 
 backup:
   schedule: "0 2 * * *" # every night
-  drill: "0 3 1 * *" # test a restore every month
+  drill: "0 4 * * 0" # test a restore of the real data every week
   pointInTime: true # also archive every write
-  # To survive the loss of the whole cluster, store the backups in S3. See docs/guides/backups.md.
-  # s3: { url: "s3://my-backups/redis", region: eu-central-1 }
+${renderBackupStore(settings.store)}
+${settings.recipient === null ? NO_RECIPIENT_COMMENT : `  recipients:\n    - ${toYamlScalar(settings.recipient)}\n${decryption}`}
 
 monitoring:
   runbooks: ${toYamlScalar(settings.runbooks)}
@@ -119,18 +125,35 @@ ${alerting}
 `;
 }
 
+const NO_RECIPIENT_COMMENT =
+  "  # To encrypt the backups, list an age public key under `recipients`. See docs/guides/backups.md.";
+
+function renderBackupStore(url: string | null): string {
+  if (url === null)
+    return `  # To survive the loss of the whole cluster, store the backups in S3. See docs/guides/backups.md.
+  # s3: { url: "s3://my-backups/redis", region: eu-central-1 }`;
+  return `  s3:
+    url: ${toYamlScalar(url)} # keep this bucket at another site
+    # region: eu-central-1
+    # endpoint: https://s3.example.com # for a server other than Amazon S3`;
+}
+
 const PRODUCTION_SECTIONS: Record<
   ProductionSettings["runtime"],
-  (settings: ProductionSettings) => { placement: string; alerting: string }
+  (settings: ProductionSettings) => { placement: string; decryption: string; alerting: string }
 > = {
-  hosts: ({ hosts, webhookFile }) => ({
+  hosts: ({ hosts, webhookFile, heartbeatFile }) => ({
     placement: `# Each host runs one data node and one Sentinel, on the address that accepts SSH. For another address, write
 # { ssh: DESTINATION, address: 10.0.0.1 }. See docs/guides/hosts.md.
 hosts:${formatHostEntries(hosts)}
 # sshConfig: ssh_config`,
+    decryption: `  # The weekly restore test needs the private key, which this line copies to every host. Without it, run
+  # \`vedette test-restore --identity FILE\` yourself.
+  # identityFile: ./backup.key`,
     alerting: `  prometheus: on # every host runs Prometheus and Alertmanager
   alertmanager:
-    webhookFile: ${toYamlScalar(webhookFile)} # keep this file out of version control`,
+    webhookFile: ${toYamlScalar(webhookFile)} # keep this file out of version control
+    ${heartbeatFile === null ? "# heartbeatFile: ./heartbeat-url" : `heartbeatFile: ${toYamlScalar(heartbeatFile)}`} # the URL of a dead man's switch, which notices the loss of all hosts`,
   }),
   kubernetes: ({ image }) => ({
     placement: `# By default, Vedette uses kubectl's current context and namespace. See docs/guides/kubernetes.md.
@@ -141,6 +164,8 @@ kubernetes:
   # namespace: data
   # environmentSecret: backup-credentials # the credentials for backup.s3
   values: { podAntiAffinity: hard } # needs three Kubernetes nodes`,
+    decryption:
+      "  # The pods have no private key, so run the restore test yourself: `vedette test-restore --identity FILE`.",
     alerting: `  # Your Prometheus Operator must select the PodMonitor and the rules that Vedette creates.`,
   }),
 };

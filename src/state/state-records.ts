@@ -5,6 +5,7 @@ import type {
   FindingDismissal,
   KeyCountBaseline,
   OverloadEvent,
+  RestoreTestStatus,
   ScheduledTaskStatus,
   ChangedService,
   ChangedUserSecret,
@@ -198,6 +199,15 @@ export const getScheduledRunRecord = (task: ScheduledTask): StateRecord<Schedule
   ifDamaged: "rebuild",
   schema: scheduledRunSchema,
 });
+
+/** The result of the last restore test. If the record is missing, no test counts as passed. */
+export const RESTORE_TEST_RECORD: StateRecord<RestoreTestStatus> = {
+  name: "run/restore-test",
+  scope: "host",
+  ifDamaged: "rebuild",
+  schema: z.object({ at: z.number(), location: z.string(), error: z.string().nullable() }),
+  merge: (preferred, other) => (other.at > preferred.at ? other : preferred),
+};
 
 /**
  * A node's replication position, sampled at one instant. Comparing two samples detects a full resync, which

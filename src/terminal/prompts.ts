@@ -1,4 +1,4 @@
-import { confirm, isCancel, select, text } from "@clack/prompts";
+import { confirm, isCancel, password, select, text } from "@clack/prompts";
 import { PassThrough, type Readable, type Writable } from "node:stream";
 import { tryOrNull, VedetteError } from "../base/errors.ts";
 import { formatDuration } from "../base/units.ts";
@@ -82,13 +82,19 @@ export async function promptText(question: string): Promise<string | null> {
   return isCancel(answer) ? null : answer;
 }
 
-/** Prompts for the value of a setting, which must not be empty. Returns it trimmed, or null if the user cancels. */
-export async function promptSetting(question: string): Promise<string | null> {
+/**
+ * Prompts for the value of a setting, which may be empty only if it is optional. Returns it trimmed, or null if the user
+ * cancels.
+ */
+export async function promptSetting(
+  question: string,
+  { isOptional = false, isMasked = false }: { isOptional?: boolean; isMasked?: boolean },
+): Promise<string | null> {
   const validate = (value = "") =>
-    value.trim() === "" ? "Enter a value, or press Ctrl-C to cancel." : undefined;
-  const answer = await waitForAnswer((streams) =>
-    text({ message: sanitizeOutput(question), validate, ...streams }),
-  );
+    value.trim() === "" && !isOptional ? "Enter a value, or press Ctrl-C to cancel." : undefined;
+  const message = sanitizeOutput(`${question}${isOptional ? " (Enter skips this)" : ""}`);
+  const prompt = isMasked ? password : text;
+  const answer = await waitForAnswer((streams) => prompt({ message, validate, ...streams }));
   return isCancel(answer) ? null : answer.trim();
 }
 

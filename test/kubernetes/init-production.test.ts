@@ -10,7 +10,7 @@ import { openTerminal } from "../support/terminal-session.ts";
 const { KUBECONFIG, TEST_KUBERNETES_SERVER_IMAGE } = process.env;
 
 // Needs three Kubernetes nodes.
-it("passes the checklist after the commands that `init --production` prints", async () => {
+it("lacks only a bucket for the checklist after the commands that `init --production` prints", async () => {
   const cluster = new KubernetesCluster();
   onTestFinished(() => cluster.destroy());
   await cluster.create();
@@ -30,7 +30,7 @@ it("passes the checklist after the commands that `init --production` prints", as
     "up",
     "backup",
     "drill kill",
-    "drill restore --sandbox",
+    "test-restore",
     "doctor --production",
   ]);
   const text = readFileSync(cluster.file, "utf8");
@@ -48,12 +48,12 @@ it("passes the checklist after the commands that `init --production` prints", as
   );
   await terminal.typeAfter("to continue", "cache\r");
   expect(await terminal.readAll()).toContain("1 of 1 drill passed");
-  await cluster.vedette("drill", "restore", "--sandbox");
+  await cluster.vedette("test-restore");
 
   const { out } = await runVedetteAsync(cluster.dir, "doctor", "--production", "--json");
   const { items } = JSON.parse(out) as { items: ProductionChecklistItem[] };
   expect(
     items.filter(({ result }) => result === "fail").map(({ item }) => item),
     out,
-  ).toEqual([]);
+  ).toEqual(["backup-store"]);
 }, 900_000);

@@ -454,7 +454,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing, or the newest backup is missing"
+          summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore test is failing, or the newest backup is missing"
           description: A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupFailed.md
       - alert: VedetteBackupOld

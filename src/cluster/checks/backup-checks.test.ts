@@ -25,7 +25,7 @@ it("reports failed scheduled backups, pruning and drills only while a schedule i
   expect(listBackupFindings({ backup: failed, prune: failed, drill: failed }, nightly)).toEqual([
     "BACKUP_FAILED: the scheduled backup at 2026-01-31T02:00:00.000Z failed: the disk is full",
     "PRUNE_FAILED: pruning old backups failed at 2026-01-31T02:00:00.000Z: the disk is full",
-    "DRILL_FAILED: the last restore drill, at 2026-01-31T02:00:00.000Z, failed: the disk is full",
+    "DRILL_FAILED: the restore test at 2026-01-31T02:00:00.000Z did not pass: the disk is full",
   ]);
 });
 

@@ -7,8 +7,9 @@ import { createFinding, type Finding } from "../finding.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
+import { checkRestoreTest } from "./restore-test-checks.ts";
 
-/** Reports failed scheduled backups, pruning and restore drills, a missing backup, and an AOF archive that has fallen behind. */
+/** Reports failed scheduled backups, pruning and restore tests, a missing backup, and an AOF archive that has fallen behind. */
 export function checkBackups(view: SnapshotWithTopology): Finding[] {
   return [
     checkScheduledBackup(view),
@@ -16,7 +17,7 @@ export function checkBackups(view: SnapshotWithTopology): Finding[] {
     checkBackupPruning(view),
     checkSavedCredentials(view),
     checkArchiveSpace(view) ?? checkArchiveLag(view),
-    checkRestoreDrill(view),
+    checkRestoreTest(view),
   ].filter((each) => each !== null);
 }
 
@@ -137,13 +138,5 @@ function checkArchiveLag({ topology, snapshot }: SnapshotWithTopology): Finding 
   return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
     message: `the AOF archive ${coverageText}: ${describeArchiveDelay(snapshot)}`,
     action: advise`run ${vedette`backup archive`} to see why archiving has stalled`,
-  });
-}
-
-function checkRestoreDrill({ topology, snapshot: { drill } }: SnapshotWithTopology): Finding | null {
-  if (!drill?.error || topology.backup.drill === null) return null;
-  return createFinding("DRILL_FAILED", "warning", null, {
-    message: `the last restore drill, at ${new Date(drill.at).toISOString()}, failed: ${drill.error}`,
-    action: advise`run ${vedette`drill restore --sandbox`} to repeat the drill and see each step; a success ends this finding`,
   });
 }

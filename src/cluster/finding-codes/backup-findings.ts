@@ -83,8 +83,20 @@ export const BACKUP_FINDINGS = {
     severities: ["warning"],
     risk: "a restore may fail when it is needed",
     meaning:
-      "The last scheduled restore drill failed, so a real restore may fail too. The finding clears when a scheduled drill passes.",
-    action: "Run `vedette drill restore --sandbox` to repeat the drill and see each step.",
+      "The last restore test found the archive or the newest backup damaged or stale, or the scheduled test could not finish. The finding ends when a test passes.",
+    action:
+      "Run `vedette test-restore` to see the cause. If the data in the store is damaged, run `vedette backup`, and test again.",
+  },
+  RESTORE_TEST_DUE: {
+    rank: 775,
+    reportedBy: "status",
+    group: "backups",
+    severities: ["info"],
+    risk: "a damaged backup or a lost private key stays unnoticed until a restore fails",
+    meaning:
+      "`backup.drill` is set, but the backups are encrypted and the cluster has no private key, so the supervisor skips the restore test. No test has passed in the last 35 days.",
+    action:
+      "Run `vedette test-restore --identity FILE` on the machine that has the private key and `vedette.yaml`. Except on Kubernetes, you can set `backup.identityFile` instead.",
   },
   NO_BACKUP: {
     rank: 1290,

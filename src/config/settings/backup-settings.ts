@@ -171,7 +171,7 @@ const BACKUP_KEYS = {
     (given) => given.join(", ") || "none",
   ),
   schedule: cronKey("When the supervisor creates a backup", "0 2 * * *"),
-  drill: cronKey("When the supervisor tests a restore in a sandbox", "0 3 1 * *"),
+  drill: cronKey("When the supervisor runs `vedette test-restore`", "0 4 * * 0"),
   timeZone: defineOptionalKey(
     () => stringSchema("a time zone such as Europe/Berlin", isTimeZone),
     "the host's time zone",

@@ -10,7 +10,7 @@ import type { BackupList } from "../../features/backup/catalog/backup-coverage.t
 import type { SafetyCopyCatalog } from "../../features/backup/safety-copies/copy-catalog.ts";
 import { formatCopyState } from "../../features/backup/safety-copies/render-copies.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
-import { findLastRestoreDrillTime } from "../../features/diagnostics/doctor/last-verified.ts";
+import { adviseRestoreTest, getLastRestoreTest } from "../../cluster/restore-test.ts";
 import { createNumberCell, renderHeaderRow, renderTableRow, renderTile, type Html } from "../../html/html.ts";
 import { getLoadedValue } from "../background-data.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
@@ -159,9 +159,10 @@ function renderBackupNotes(topology: Topology, { newestVerified, unreadable }: B
 const formatAge = ({ snapshot }: ConsolePageModel, time: number) =>
   `${formatRoughDuration(snapshot.observedAt - time)} ago`;
 
-/** Renders the overview's card on backups and the last restore drill. */
+/** Renders the overview's card on backups and the last restore test. */
 export function renderDataSafetyCard({ topology, view }: PageInput): Html {
-  const restoreVerifiedAt = findLastRestoreDrillTime(view.history);
+  const test = getLastRestoreTest(topology, view.snapshot);
+  const testText = test === null ? "never" : test.error === null ? formatAge(view, test.at) : "failed";
   const newestVerified = getLoadedValue(view.backups)?.newestVerified;
   const backupText =
     newestVerified === undefined
@@ -176,9 +177,9 @@ export function renderDataSafetyCard({ topology, view }: PageInput): Html {
     </div>
     <div class="tiles">
       ${renderTile(backupText, "last verified backup", newestVerified === null ? " bad" : "")}
-      ${renderTile(restoreVerifiedAt === null ? "never" : formatAge(view, restoreVerifiedAt), "last successful restore drill")}
+      ${renderTile(testText, "last restore test", test?.error == null ? "" : " bad")}
     </div>
     ${renderLoaded("the list of backups", view.backups, (list) => renderBackupNotes(topology, list))}
-    ${restoreVerifiedAt === null ? html`<p class="soft">No restore drill has passed yet. Run ${renderRemedy(vedette`drill restore --sandbox`)} to test a restore on a copy of the cluster.</p>` : null}
+    ${test === null ? html`<p class="soft">No restore test has passed yet: ${renderRemedy(adviseRestoreTest(topology))}.</p>` : null}
   </section>`;
 }

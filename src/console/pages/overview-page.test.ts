@@ -133,7 +133,7 @@ it("shows the backup status, or the error if backups cannot be listed", async ()
   const backupSummary = LOADED_DATA.backups.value;
   const text = await renderOverview(buildDefaultCluster(), { backups: { value: backupSummary } });
   expect(text).toMatch(/>2 hours ago<.*last verified backup/s);
-  expect(text).toMatch(/>never<.*last successful restore drill/s);
+  expect(text).toMatch(/>never<.*last restore test/s);
   const none = await renderOverview(buildDefaultCluster(), {
     backups: { value: { ...backupSummary, newestVerified: null, oldestVerified: null } },
   });

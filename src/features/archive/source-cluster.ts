@@ -42,7 +42,7 @@ export async function selectSourceCluster(
 }
 
 /** Like `selectSourceCluster`, for a cluster whose origin is known, such as the owner itself. */
-function withSourceCluster(
+export function withSourceCluster(
   { store, owner }: BackupRepository,
   { cluster, origin }: OriginLabel,
 ): BackupRepository {

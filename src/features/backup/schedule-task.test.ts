@@ -64,6 +64,34 @@ it("postpones a backup during every phase of a restore, and starts it afterward"
   expect(commands).toEqual(["backup", "backup prune --apply --yes"]);
 });
 
+it.each([
+  [[], null, ["test-restore"]],
+  [["age1key"], "/srv/key", ["test-restore"]],
+  [["age1key"], null, []],
+])(
+  "with the recipients %j and the identity %s, a due restore test runs %j",
+  async (recipients, identityFile, expected) => {
+    const missed = { lastDueAt: 0, at: 0, running: false, attempts: 1, error: "an earlier failure" };
+    const records = new Map<string, unknown>([["run/drill", missed]]);
+    const runtime = {
+      paths: { logs: "" },
+      store: createMemoryStore({}, records),
+    } as unknown as SupervisableRuntime;
+    const backup = { ...topology.backup, drill: "0 4 * * 0", jitterMs: 0, recipients, identityFile };
+    const scheduled = { ...topology, backup };
+    const [commands, log]: [string[], string[]] = [[], []];
+    const run = async (_topology: unknown, _log: string, ...command: string[]) => (
+      commands.push(...command),
+      null
+    );
+    const job = listScheduledJobs(scheduled)[0]!;
+    await new ScheduledJobLauncher(job, scheduled, runtime, (line) => void log.push(line), run).run(snapshot);
+    expect(commands).toEqual(expected);
+    expect(log.join().includes("test-restore --identity FILE")).toBe(expected.length === 0);
+    expect(records.get("run/drill")).toMatchObject({ running: false, error: null });
+  },
+);
+
 it("runs a backup once if the supervisors of two hosts find it due", async () => {
   const { schedule, runtime, records, commands } = setUpDueBackup("");
   const update = runtime.store.update.bind(runtime.store);

@@ -2,8 +2,10 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { Cron } from "croner";
 import { describeError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
 import { selectScheduledJobHost } from "../../cluster/lead-supervisor.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
+import { adviseRestoreTest, lacksPrivateKey } from "../../cluster/restore-test.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
@@ -20,7 +22,7 @@ const CHECK_INTERVAL_MS = 5_000;
 const JOB_COMMANDS: Record<ScheduledTask, string[]> = {
   backup: ["backup"],
   prune: ["backup", "prune", "--apply", "--yes"],
-  drill: ["drill", "restore", "--sandbox"],
+  drill: ["test-restore"],
 };
 
 /** A job that the supervisor runs on a schedule. */
@@ -82,12 +84,26 @@ export class ScheduledJobLauncher implements SupervisorTask {
         previous,
         "it was interrupted, and the supervisor exited before it had a result",
       );
+    if (kind === "drill" && lacksPrivateKey(this.topology)) return this.skipRestoreTest(started);
     this.log(`starting the scheduled ${kind} (due at ${new Date(started.lastDueAt).toISOString()})`, {
       task: this.name,
     });
     await this.runJob(kind, started);
     // Pruning has its own result; a failure does not count against the backup.
     if (kind === "backup") await this.runJob("prune", started);
+  }
+
+  /** A test without the private key could only fail, and would alert every week. */
+  private async skipRestoreTest(started: ScheduledTaskStatus): Promise<void> {
+    await this.runtime.store.write(getScheduledRunRecord("drill"), {
+      ...started,
+      running: false,
+      error: null,
+    });
+    this.log(
+      `skipping the scheduled restore test, because the cluster has no private key; ${formatAdvice(adviseRestoreTest(this.topology))}`,
+      { task: this.name },
+    );
   }
 
   /** Records the start of a run. Returns false if the record has changed, as when another host has started it. */

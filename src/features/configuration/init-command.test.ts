@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { createSilentIo } from "../../../test/support/cli.ts";
 import { readDocumentedFields } from "../../../test/support/documented-fields.ts";
@@ -12,6 +13,8 @@ import { runInitCommand } from "./init-command.ts";
 
 const SECRET = "https://alerts.example.com/s3cret";
 const COMMON = { production: true, name: "shop", size: "small", runbooks: "https://wiki.example.com/redis" };
+const PRIVATE_KEY = await generateIdentity();
+const PUBLIC_KEY = await identityToRecipient(PRIVATE_KEY);
 const KUBERNETES = { ...COMMON, image: "registry.example/vedette:0.1.0" };
 
 let dir = "";
@@ -57,7 +60,7 @@ it.each([
       production: true,
       durability: "fenced",
       security: { auth: "acl", tls: expect.any(Object) },
-      backup: { schedule: "0 2 * * *", drill: "0 3 1 * *" },
+      backup: { schedule: "0 2 * * *", drill: "0 4 * * 0" },
       monitoring: { runbooks: COMMON.runbooks },
     });
     expect(topology.security.tls).not.toBeNull();
@@ -67,6 +70,37 @@ it.each([
     expect(listTopologyProblems(text.replaceAll(/^( *)# ([a-z]\w*: .*)$/gm, "$1$2"))).toEqual([]);
   },
 );
+
+it("writes the store, the public key and the heartbeat's file, and tests the restore with the private key", async () => {
+  const options = { store: "s3://backups/shop", recipient: PUBLIC_KEY, heartbeatFile: join(dir, "hook") };
+  const output = await init({ ...getHostsOptions(), ...options });
+  expect(loadTopology(null, dir).topology).toMatchObject({
+    backup: { s3: { bucket: "backups", prefix: "shop" }, recipients: [PUBLIC_KEY] },
+    monitoring: { alertmanager: { heartbeatFile: join(dir, "hook") } },
+  });
+  expect(output).toContain("test-restore --identity FILE");
+  const text = readFileSync(getFile(), "utf8");
+  expect(text + output).not.toContain("s3cret");
+  expect(listTopologyProblems(text.replaceAll(/^( *)# ([a-z]\w*: .*)$/gm, "$1$2"))).toEqual([]);
+});
+
+it("names the risk of an omitted store, key and heartbeat", async () => {
+  expect(await init(getHostsOptions())).toMatch(/backup\.s3.*backup\.recipients.*heartbeatFile/s);
+});
+
+it.each([
+  [{ store: "/mnt/backups" }, "--store"],
+  [{ store: "" }, "--store"],
+  [{ recipient: PUBLIC_KEY.slice(0, -1) }, "--recipient"],
+  [{ recipient: PRIVATE_KEY }, "--recipient"],
+  [{ recipient: `# public key: ${PUBLIC_KEY}\n${PRIVATE_KEY}` }, "--recipient"],
+  [{ store: `s3://backups/${PRIVATE_KEY}` }, "--store"],
+  [{ heartbeatFile: "missing" }, "--heartbeat-file"],
+])("refuses the invalid value %# without repeating a private key", async (options, flag) => {
+  const message = await getRefusal({ ...getHostsOptions(), ...options });
+  expect(listFlags(message)).toEqual([flag]);
+  expect(message).not.toContain(PRIVATE_KEY.slice(-20));
+});
 
 it("refers to the webhook's file from the directory of the new file", async () => {
   mkdirSync(join(dir, "shop"));
@@ -89,7 +123,7 @@ it("prints the next commands with the file's flag, and the documented fields wit
   const { next, ...others } = JSON.parse(await init({ ...getHostsOptions(), json: true }));
   expect(others).toEqual({ schema: 1, file: getFile() });
   expect(next.map(({ action }: { action: string }) => action)).toEqual(
-    ["up", "backup", "drill kill", "drill restore --sandbox", "alerts --test", "doctor --production"].map(
+    ["up", "backup", "drill kill", "test-restore", "alerts --test", "doctor --production"].map(
       (command) => `vedette ${command} -f ${getFile()}`,
     ),
   );
@@ -124,6 +158,8 @@ it("reports all invalid, conflicting and missing flags at once", async () => {
 
 it.each([
   [{ webhookFile: SECRET }, "--webhook-file"],
+  [{ heartbeatFile: SECRET }, "--heartbeat-file"],
+  [{ store: "s3://ann:s3cret@backups" }, "--store"],
   [{ runbooks: "https://ann:s3cret@wiki.example.com" }, "--runbooks"],
   [{ runbooks: "https://wiki.example.com?token=s3cret" }, "--runbooks"],
 ])("refuses the secret in %j without repeating it", async (options, flag) => {

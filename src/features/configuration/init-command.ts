@@ -25,7 +25,7 @@ import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson, type Io } from "../../terminal/io.ts";
 import type { CliOptions } from "../../terminal/options.ts";
-import { listProductionCommands, PRODUCTION_INPUTS, PRODUCTION_NOTES } from "./plan-production-config.ts";
+import { listProductionCommands, listProductionNotes, PRODUCTION_INPUTS } from "./plan-production-config.ts";
 import { collectProductionSettings } from "./production-answers.ts";
 
 /** The prompt text for each `--security` value. The first is the default, for which the file needs no key. */
@@ -106,7 +106,7 @@ async function prepareProductionFile(
 ): Promise<InitResult | null> {
   const settings = await collectProductionSettings(io, options, file);
   if (settings === null) return null;
-  const steps = listProductionCommands(settings.runtime, displayPath);
+  const steps = listProductionCommands(settings, displayPath);
   const rows = steps.map(({ command, purpose }) => ({
     line: command.map((part) => renderRemedyPart(part, getProgramName()).text).join(""),
     purpose,
@@ -119,7 +119,7 @@ async function prepareProductionFile(
       "",
       ...rows.map(({ line, purpose }) => `  ${line.padEnd(width)}  # ${purpose}`),
       "",
-      ...PRODUCTION_NOTES[settings.runtime],
+      ...listProductionNotes(settings),
     ].join("\n"),
     commands: steps.map(({ command }) => command),
   };

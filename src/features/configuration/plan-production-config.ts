@@ -1,4 +1,5 @@
 import { tryOrNull } from "../../base/errors.ts";
+import { hasPrivateKey } from "../../base/private-keys.ts";
 import { vedette, type Remedy } from "../../base/remedy.ts";
 import type { ConfigProblem } from "../../config/config-problems.ts";
 import type { ProductionSettings } from "../../config/config-template.ts";
@@ -7,7 +8,18 @@ import type { RuntimeKind } from "../../config/topology.ts";
 
 /** The values that `vedette init --production` cannot know, by the name of their option. */
 export type ProductionAnswers = Partial<
-  Record<"name" | "size" | "hosts" | "webhookFile" | "image" | "runbooks", string>
+  Record<
+    | "name"
+    | "size"
+    | "hosts"
+    | "webhookFile"
+    | "image"
+    | "runbooks"
+    | "store"
+    | "recipient"
+    | "heartbeatFile",
+    string
+  >
 >;
 
 /** A value that the user gives with a flag or at a prompt. */
@@ -18,8 +30,12 @@ export interface ProductionInput {
   key: string;
   /** The prompt, which also explains a missing flag. */
   description: string;
-  /** A valid value. It replaces a missing one, so that the other values can be validated. */
+  /** An example. It replaces a missing required value, so that the other values can be validated. */
   example: string;
+  /** True if the file is valid without the value. The production checklist then names the risk. */
+  isOptional?: true;
+  /** True if the prompt must not show the input, because the user may paste a secret by mistake. */
+  isMasked?: true;
   /** The only runtime that needs the value, if the other one does not. */
   runtime?: ProductionSettings["runtime"];
 }
@@ -71,6 +87,32 @@ export const PRODUCTION_INPUTS: readonly ProductionInput[] = [
     description: "The URL at which you publish docs/runbooks, for the links in alerts",
     example: "https://wiki.example.com/redis",
   },
+  {
+    option: "store",
+    flag: "--store",
+    key: "backup.s3.url",
+    description: "An S3 bucket at another site, so that the backups survive the loss of the cluster",
+    example: "s3://my-backups/redis",
+    isOptional: true,
+  },
+  {
+    option: "recipient",
+    flag: "--recipient",
+    key: "backup.recipients",
+    description: "The public key that encrypts the backups, which `age-keygen -o backup.key` prints",
+    example: "age1...",
+    isOptional: true,
+    isMasked: true,
+  },
+  {
+    option: "heartbeatFile",
+    flag: "--heartbeat-file",
+    key: "monitoring.alertmanager.heartbeatFile",
+    description: "A file with the heartbeat URL of a dead man's switch, which notices the loss of all hosts",
+    example: "./heartbeat-url",
+    runtime: "hosts",
+    isOptional: true,
+  },
 ];
 
 /** The runtimes that can pass the production checklist. The others run on one host. */
@@ -86,7 +128,7 @@ export function listProductionInputs(runtime: ProductionSettings["runtime"] | nu
   return PRODUCTION_INPUTS.filter((input) => input.runtime === undefined || input.runtime === runtime);
 }
 
-/** Converts answers to the settings of the file. An example replaces each missing answer. */
+/** Converts answers to the settings of the file. An example replaces each missing required answer. */
 export function toProductionSettings(
   runtime: ProductionSettings["runtime"],
   answers: ProductionAnswers,
@@ -103,6 +145,9 @@ export function toProductionSettings(
     webhookFile: get("webhookFile"),
     image: get("image"),
     runbooks: get("runbooks"),
+    store: answers.store ?? null,
+    recipient: answers.recipient ?? null,
+    heartbeatFile: answers.heartbeatFile ?? null,
   };
 }
 
@@ -113,14 +158,20 @@ export function toProductionSettings(
  * @param problems the problems of the file that the answers produce
  */
 export function describeAnswerProblems(
-  { runbooks }: ProductionAnswers,
+  answers: ProductionAnswers,
   problems: readonly Pick<ConfigProblem, "key" | "message">[],
 ): string[] {
-  const lines = problems.map(({ key, message }) => {
+  const { runbooks } = answers;
+  const reported = problems.map(({ key, message }) => {
     const [, name = "", index] = /^([^[]*)(?:\[(\d+)\])?/.exec(key ?? "") ?? [];
     const flag = PRODUCTION_INPUTS.find((input) => input.key === name)?.flag ?? name;
-    return `${flag}: ${index === undefined ? "" : `entry ${Number(index) + 1} `}${message}`;
+    return `${flag}: ${index === undefined || flag === "--recipient" ? "" : `entry ${Number(index) + 1} `}${message}`;
   });
+  const withPrivateKey = PRODUCTION_INPUTS.filter(
+    ({ option, flag }) =>
+      hasPrivateKey(answers[option] ?? "") && !reported.some((line) => line.startsWith(`${flag}:`)),
+  );
+  const lines = [...reported, ...withPrivateKey.map(({ flag }) => `${flag}: must not contain a secret key`)];
   if (runbooks === undefined || problems.some(({ key }) => key === "monitoring.runbooks")) return lines;
   if (!isRemoteUrl(runbooks))
     return [...lines, "--runbooks: must be a URL that other machines can open, so not on loopback"];
@@ -143,7 +194,7 @@ const CAN_TEST_ALERTS: Record<ProductionSettings["runtime"], boolean> = { hosts:
  * @param displayPath the file's path as the user has given it
  */
 export function listProductionCommands(
-  runtime: ProductionSettings["runtime"],
+  { runtime, recipient }: ProductionSettings,
   displayPath: string,
 ): NextCommand[] {
   const fileFlag = displayPath === "vedette.yaml" ? [] : ["-f", displayPath];
@@ -152,8 +203,11 @@ export function listProductionCommands(
     { command: vedette`backup ${fileFlag}`, purpose: "create and verify the first backup" },
     { command: vedette`drill kill ${fileFlag}`, purpose: "kill the master, and measure the failover" },
     {
-      command: vedette`drill restore --sandbox ${fileFlag}`,
-      purpose: "test a restore on a temporary cluster",
+      command:
+        recipient === null
+          ? vedette`test-restore ${fileFlag}`
+          : vedette`test-restore --identity FILE ${fileFlag}`,
+      purpose: `restore the archive into a temporary server${recipient === null ? "" : "; FILE has the private key"}`,
     },
     ...(CAN_TEST_ALERTS[runtime]
       ? [{ command: vedette`alerts --test ${fileFlag}`, purpose: "send a test alert" }]
@@ -163,10 +217,31 @@ export function listProductionCommands(
 }
 
 /** What the file cannot provide on each runtime. */
-export const PRODUCTION_NOTES: Record<ProductionSettings["runtime"], readonly string[]> = {
-  hosts: ["Backups stay on the hosts until you set backup.s3."],
+const RUNTIME_NOTES: Record<ProductionSettings["runtime"], readonly string[]> = {
+  hosts: [],
   kubernetes: [
-    "Backups stay on the supervisor's volume until you set backup.s3.",
-    "Test the delivery of alerts yourself, because Vedette cannot check your Prometheus and Alertmanager.",
+    "Test the delivery of alerts and a heartbeat yourself, because Vedette cannot check your Prometheus and Alertmanager.",
   ],
 };
+
+/** Lists what the user must still know or do, including the risk of each omitted value. */
+export function listProductionNotes({
+  runtime,
+  store,
+  recipient,
+  heartbeatFile,
+}: ProductionSettings): string[] {
+  const asksForHeartbeat = listProductionInputs(runtime).some(({ option }) => option === "heartbeatFile");
+  return [
+    store === null
+      ? "The backups are lost with the cluster until you set backup.s3."
+      : "Set the bucket's region or endpoint in the file, and provide its credentials as docs/guides/backups.md describes.",
+    recipient === null
+      ? "Anyone who can read the backups can read the data until you set backup.recipients."
+      : "Keep the private key outside the cluster. The file says how to run the restore test with it.",
+    ...(asksForHeartbeat && heartbeatFile === null
+      ? ["The loss of all hosts sends no notification until you set monitoring.alertmanager.heartbeatFile."]
+      : []),
+    ...RUNTIME_NOTES[runtime],
+  ];
+}

@@ -52,9 +52,10 @@ export async function collectProductionSettings(
   if (runtime === null) return null;
   const answers: ProductionAnswers = { ...options };
   for (const input of listProductionInputs(runtime)) {
-    const answer = answers[input.option] ?? (await promptAnswer(io, runtime, input, file));
+    if (answers[input.option] !== undefined || !canPrompt) continue;
+    const answer = await promptAnswer(io, runtime, input, file);
     if (answer === null) return null;
-    answers[input.option] = answer;
+    if (answer !== "") answers[input.option] = answer;
   }
   const settings = toProductionSettings(runtime, answers);
   // The flags were checked before the user chose the runtime, and Kubernetes allows fewer names.
@@ -64,10 +65,11 @@ export async function collectProductionSettings(
       next: "run the command again with another value",
     });
   // A relative path in the file starts at the file's directory.
-  const { webhookFile } = settings;
+  const rebase = (path: string): string => (isAbsolute(path) ? path : relative(dirname(file), path));
   return {
     ...settings,
-    webhookFile: isAbsolute(webhookFile) ? webhookFile : relative(dirname(file), webhookFile),
+    webhookFile: rebase(settings.webhookFile),
+    heartbeatFile: settings.heartbeatFile === null ? null : rebase(settings.heartbeatFile),
   };
 }
 
@@ -99,7 +101,7 @@ function listConflictingFlags(options: CliOptions, runtime: ProductionRuntime | 
 function listMissingFlags(options: CliOptions, runtime: ProductionRuntime | null): string[] {
   const inputs = runtime === null ? PRODUCTION_INPUTS : listProductionInputs(runtime);
   return inputs
-    .filter(({ option }) => options[option] === undefined)
+    .filter(({ option, isOptional }) => options[option] === undefined && isOptional !== true)
     .map((input) => {
       const scope = runtime === null && input.runtime !== undefined ? ` (only for ${input.runtime})` : "";
       return `${input.flag}: is missing${scope}. ${describeInput(input)}`;
@@ -123,11 +125,10 @@ async function checkAnswers(
     if (!(error instanceof TopologyError)) throw error;
     problems.push(...error.problems);
   }
-  if (answers.webhookFile !== undefined && findPathProblem(answers.webhookFile) === null) {
-    const problem = await checkSecretFile(
-      "monitoring.alertmanager.webhookFile",
-      resolve(answers.webhookFile),
-    );
+  for (const option of ["webhookFile", "heartbeatFile"] as const) {
+    const path = answers[option];
+    if (path === undefined || findPathProblem(path) !== null) continue;
+    const problem = await checkSecretFile(`monitoring.alertmanager.${option}`, resolve(path));
     if (problem !== null) problems.push(problem);
   }
   return describeAnswerProblems(answers, problems);
@@ -140,7 +141,7 @@ async function promptRuntime(): Promise<ProductionRuntime | null> {
   return answer === RUNTIME_CHOICES.hosts ? "hosts" : "kubernetes";
 }
 
-/** Prompts until the answer is valid. Returns null if the user cancels. */
+/** Prompts until the answer is valid. Returns null if the user cancels, and an empty string if the user skips it. */
 async function promptAnswer(
   io: Io,
   runtime: ProductionRuntime,
@@ -149,8 +150,8 @@ async function promptAnswer(
 ): Promise<string | null> {
   const { promptSetting } = await import("../../terminal/prompts.ts");
   for (;;) {
-    const answer = await promptSetting(describeInput(input));
-    if (answer === null) return null;
+    const answer = await promptSetting(describeInput(input), input);
+    if (answer === null || answer === "") return answer;
     const problems = await checkAnswers(runtime, { [input.option]: answer }, file);
     if (problems.length === 0) return answer;
     io.log(problems.join("\n"));

@@ -17,7 +17,6 @@ import { toHistoryDurations } from "./failover-timings.ts";
 import type { DrillEvent, DrillRunResult, DrillClientRouting } from "./drill-results.ts";
 import { summarizeDrillRuns, DRILL_METRICS, type DrillMetricSummary } from "./drill-metrics.ts";
 import { requireHealthyCluster } from "./drill-step-runner.ts";
-import { getScheduledRunRecord } from "../../state/state-records.ts";
 
 /** The results of all runs of one drill scenario. */
 export interface DrillScenarioResult {
@@ -249,12 +248,6 @@ export async function appendSandboxDrillHistory(
       durationsMs,
       by: `${by} --sandbox`,
     });
-    // A success ends DRILL_FAILED, without waiting for the schedule.
-    if (ok && scenario === "restore")
-      await ctx.runtime.store.update(
-        getScheduledRunRecord("drill"),
-        (last) => last && { ...last, error: null },
-      );
   }
 }
 

@@ -163,7 +163,7 @@ async function verifyForRestore(
  * backup store would become an administrator. A server that loads the file as a plain RDB never reads those
  * bytes.
  */
-async function checkRdbIntegrity(
+export async function checkRdbIntegrity(
   { ctx, action, signal }: RestoreSourceRequest,
   rdb: string,
 ): Promise<number> {

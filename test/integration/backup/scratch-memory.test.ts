@@ -47,6 +47,12 @@ describe.skipIf(isNonRoot)("a temporary server in a cgroup that is too small for
     const limit = /not verified: .*not enough memory.*cgroup \S+ to (\d+) MiB/.exec(backup.stderr)?.[1];
     expect(limit, backup.stderr).toBeDefined();
     expect(runWithLimit(shared(), Number(limit), "backup", "verify", id)).toMatchObject({ status: 0 });
+    // The earlier verification must not make the restore test pass.
+    const test = runWithLimit(shared(), LIMIT_MIB, "test-restore", "--json");
+    expect(JSON.parse(test.stdout)).toMatchObject({
+      result: "unknown",
+      problem: expect.stringContaining("memory"),
+    });
   });
 
   it("is stopped before the OOM killer acts, if a small file needs much more memory", async () => {

@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
+import { generateIdentity } from "age-encryption";
 import { parse } from "yaml";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { openTerminal } from "../../support/terminal-session.ts";
@@ -60,10 +61,19 @@ it("init --production asks only for the missing values, and again after an inval
   await terminal.typeAfter("SSH destinations", `a, b, c${ENTER}`);
   await terminal.typeAfter("post alerts", `hook${ENTER}`);
   await terminal.typeAfter("docs/runbooks", `https://wiki.example.com/redis${ENTER}`);
-  expect(await terminal.readAll()).toContain("doctor --production");
+  await terminal.typeAfter("An S3 bucket", `s3://backups/shop${ENTER}`);
+  const privateKey = await generateIdentity();
+  await terminal.typeAfter("The public key", `${privateKey}${ENTER}`);
+  await terminal.typeAfter("is a secret key", "");
+  await terminal.typeAfter("The public key", ENTER);
+  await terminal.typeAfter("heartbeat URL", ENTER);
+  const output = await terminal.readAll();
+  expect(output).toContain("doctor --production");
+  expect(output).not.toContain("AGE-SECRET-KEY-1");
   expect(parse(readFileSync(join(dir, "vedette.yaml"), "utf8"))).toMatchObject({
     name: "shop",
     hosts: ["a", "b", "c"],
+    backup: { s3: { url: "s3://backups/shop" } },
   });
 });
 

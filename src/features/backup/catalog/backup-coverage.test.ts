@@ -4,9 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import type { HistoryEvent } from "../../../state/history-file.ts";
 import { parseBackupList, findNewestLocalBackup } from "./backup-coverage.ts";
-import { findLastRestoreDrillTime } from "../../diagnostics/doctor/last-verified.ts";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
 
 const HOUR_MS = 3_600_000;
@@ -51,23 +49,6 @@ it("uses only verified backups and ignores future timestamps", () => {
     unreadable: 1,
   });
   expect(() => parseBackupList("{}", FIXTURE_NOW)).toThrow();
-});
-
-it("returns the time of the last restore drill that passed", () => {
-  const createDrillEvent = (time: number, scenario: string, ok: boolean): HistoryEvent => ({
-    time,
-    kind: "drill",
-    scenario,
-    ok,
-    by: "x",
-  });
-  const history = [
-    createDrillEvent(1, "restore", true),
-    createDrillEvent(2, "restore", false),
-    createDrillEvent(3, "kill", true),
-  ];
-  expect(findLastRestoreDrillTime(history)).toBe(1);
-  expect(findLastRestoreDrillTime(history.slice(1))).toBeNull();
 });
 
 it("finds the newest backup despite foreign, damaged and special files in the directory", async () => {

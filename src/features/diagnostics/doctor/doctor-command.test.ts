@@ -32,7 +32,7 @@ const items = evaluateProductionChecklist({
   topology: fixture.topology,
   snapshot: fixture.snapshot,
   diagnostics,
-  lastTests: { failover: diagnostics.collectedAt - 86_400_000, restore: null },
+  lastFailoverTest: diagnostics.collectedAt - 86_400_000,
 });
 
 const DISMISSED = {

@@ -16,7 +16,7 @@ import { TERMINAL_WIDTH, wrapText } from "../../../terminal/table.ts";
 import { collectDiagnostics } from "./collect/collect-diagnostics.ts";
 import type { Diagnosis, DoctorFix } from "./diagnosis.ts";
 import { toDoctorJson, createDoctorReport, doctorFixOperation, type DoctorReport } from "./doctor.ts";
-import { findLastSuccessfulDrills } from "./last-verified.ts";
+import { findLastFailoverTestTime } from "./last-verified.ts";
 import {
   toProductionChecklistJson,
   isProductionReady,
@@ -55,8 +55,8 @@ export async function runDoctorCommand(invocation: Invocation): Promise<number> 
 async function runProductionChecklist(ctx: Context, io: Io, asJson: boolean): Promise<number> {
   const { snapshot, diagnostics } = await collectDiagnostics(ctx);
   const { topology } = ctx;
-  const lastTested = await findLastSuccessfulDrills(ctx.runtime.store);
-  const items = evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests: lastTested });
+  const lastFailoverTest = await findLastFailoverTestTime(ctx.runtime.store);
+  const items = evaluateProductionChecklist({ topology, snapshot, diagnostics, lastFailoverTest });
   if (asJson) printJson(io, toProductionChecklistJson(topology.name, items));
   else io.out(renderProductionChecklist(topology.name, items, io.colors));
   return isProductionReady(items) ? 0 : 1;

@@ -24,8 +24,8 @@ function diagnoseServers(product: ServerEngine, version: string, origin: string,
     {},
     { serverPath: isLocal ? origin : null },
   );
-  const lastTests = { failover: null, restore: null };
-  const checklist = evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests });
+  const lastFailoverTest = null;
+  const checklist = evaluateProductionChecklist({ topology, snapshot, diagnostics, lastFailoverTest });
   return {
     diagnoses: diagnoseCluster(topology, snapshot, diagnostics).filter(({ code }) =>
       code.startsWith("VERSION_"),

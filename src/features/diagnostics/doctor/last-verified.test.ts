@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
-import { findLastSuccessfulDrills } from "./last-verified.ts";
+import { findLastFailoverTestTime } from "./last-verified.ts";
 
-it("counts only passed sandbox drills that caused a failover or restored a backup", async () => {
+it("counts only passed sandbox drills that caused a failover", async () => {
   const store = createMemoryStore();
   const drills = [
     { scenario: "kill", ok: true },
@@ -13,5 +13,5 @@ it("counts only passed sandbox drills that caused a failover or restored a backu
   ];
   for (const [time, drill] of drills.entries())
     await store.appendEvent({ time, kind: "drill", ...drill, by: "vedette drill" });
-  expect(await findLastSuccessfulDrills(store)).toEqual({ failover: 0, restore: 1 });
+  expect(await findLastFailoverTestTime(store)).toBe(0);
 });

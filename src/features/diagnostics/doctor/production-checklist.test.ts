@@ -1,5 +1,6 @@
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster, FIXTURE_NOW } from "../../../../test/support/cluster-builder.ts";
 import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
 import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
@@ -17,7 +18,7 @@ function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) 
     topology,
     snapshot,
     diagnostics: createClusterDiagnostics(builder),
-    lastTests: { failover: null, restore: null },
+    lastFailoverTest: null,
   };
   return evaluateProductionChecklist(inputs).find((each) => each.item === item);
 }
@@ -37,8 +38,8 @@ it.each([
       {},
       { areNodesRunAsRoot: areNodesRunAsRoot({ runtime }, uid) },
     );
-    const lastTests = { failover: null, restore: null };
-    expect(evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests })).toContainEqual(
+    const lastFailoverTest = null;
+    expect(evaluateProductionChecklist({ topology, snapshot, diagnostics, lastFailoverTest })).toContainEqual(
       expect.objectContaining({ item: "server-user", result }),
     );
   },
@@ -69,14 +70,43 @@ it("passes host redundancy only if a data node and a Sentinel majority survive a
   });
 });
 
+const HOSTS = "hosts: [ann@db1, db2, db3]";
+const s3At = (endpoint: string) => `backup: { s3: { url: "s3://backups", endpoint: "${endpoint}" } }`;
+const RECIPIENTS = `recipients: [${await identityToRecipient(await generateIdentity())}]`;
+
 it.each([
-  ["backup: { schedule: '0 2 * * *' }", "unverified", true],
-  ["backup: { schedule: '0 2 * * *' }\nkubernetes: { persistence: off }", "fail", true],
-  ["", "fail", true],
-  ["backup: { schedule: '0 2 * * *', s3: { url: 's3://backups/redis' } }", "pass", false],
-])("rates the backups on Kubernetes with %j as %s", (yaml, result, warns) => {
-  const item = evaluateItem("backups", `runtime: kubernetes\n${yaml}`, () => ({}));
-  expect([item?.result, item?.observed.includes("supervisor's volume")]).toEqual([result, warns]);
+  ["backup-store", HOSTS, "fail"],
+  ["backup-store", "runtime: kubernetes", "fail"],
+  ["backup-store", s3At("http://localhost:9000"), "fail"],
+  ["backup-store", `${HOSTS}\n${s3At("https://db1:9000")}`, "fail"],
+  ["backup-store", `runtime: kubernetes\n${s3At("http://minio.storage.svc:9000")}`, "fail"],
+  ["backup-store", `${HOSTS}\n${s3At("https://s3.example.com")}`, "pass"],
+  ["backup-store", "backup: { s3: { url: 's3://backups' } }", "pass"],
+  ["backup-encryption", "name: shop", "unverified"],
+  ["backup-encryption", `backup: { ${RECIPIENTS} }`, "pass"],
+  ["heartbeat", `${HOSTS}\nmonitoring: { prometheus: on }`, "fail"],
+  ["heartbeat", "monitoring: { alertmanager: { webhookFile: hook } }", "fail"],
+  ["heartbeat", "monitoring: { alertmanager: { webhookFile: hook, heartbeatFile: beat } }", "pass"],
+  ["heartbeat", "runtime: kubernetes\nmonitoring: on", "unverified"],
+])("rates %s with %j as %s", (item, yaml, result) => {
+  expect(evaluateItem(item, yaml, () => ({}))?.result).toBe(result);
+});
+
+it.each([
+  ["passed 34 days ago", { at: FIXTURE_NOW - 34 * 86_400_000 }, "pass"],
+  ["passed 36 days ago", { at: FIXTURE_NOW - 36 * 86_400_000 }, "fail"],
+  ["passed in the future", { at: FIXTURE_NOW + 86_400_000 }, "fail"],
+  ["read another store", { location: "s3://previous" }, "fail"],
+  ["failed", { error: "a segment is missing" }, "fail"],
+])("rates a restore test that %s", (_, change, result) => {
+  const restoreTest = { at: FIXTURE_NOW, location: "/srv/backups", error: null, ...change };
+  expect(evaluateItem("restore-tested", "name: shop", () => ({ restoreTest }))?.result).toBe(result);
+});
+
+it("says where to run the restore test if the cluster has no private key", () => {
+  expect(evaluateItem("restore-tested", `backup: { ${RECIPIENTS} }`, () => ({}))?.action).toMatch(
+    /test-restore --identity FILE on the machine that has the private key/,
+  );
 });
 
 it("leaves alert delivery on Kubernetes to the operator, and fails it if monitoring is off", () => {
@@ -116,8 +146,8 @@ it.each([
     ({ name }, index) => ({ name, automaticRebootTime: times[index] }) as InspectedHost,
   );
   const diagnostics = createClusterDiagnostics(buildDefaultCluster(), {}, { hosts });
-  const lastTests = { failover: null, restore: null };
-  expect(evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests })).toContainEqual(
+  const lastFailoverTest = null;
+  expect(evaluateProductionChecklist({ topology, snapshot, diagnostics, lastFailoverTest })).toContainEqual(
     expect.objectContaining({ item: "machines", result, observed: expect.stringMatching(observed) }),
   );
 });
@@ -131,8 +161,13 @@ it("passes the partition check with profile: store, and names the setting that c
   const builder = buildDefaultCluster();
   const diagnostics = createClusterDiagnostics(builder);
   for (const { settings } of diagnostics.nodes) Object.assign(settings, { "min-replicas-to-write": "1" });
-  const lastTests = { failover: null, restore: null };
-  const items = evaluateProductionChecklist({ topology, snapshot: builder.snapshot, diagnostics, lastTests });
+  const lastFailoverTest = null;
+  const items = evaluateProductionChecklist({
+    topology,
+    snapshot: builder.snapshot,
+    diagnostics,
+    lastFailoverTest,
+  });
   expect(items.find(({ item }) => item === "writes")).toMatchObject({
     result: "pass",
     observed: expect.stringMatching(/^min-replicas-to-write is set/),
@@ -168,7 +203,7 @@ describe("security checks when the configuration file has security: on", () => {
       topology,
       snapshot,
       diagnostics: { ...secure, access: { ...secure.access, ...access } },
-      lastTests: { failover: null, restore: null },
+      lastFailoverTest: null,
     });
     const getResult = (name: string) => items.find(({ item }) => item === name)?.result;
     expect([getResult("authentication"), getResult("encryption")]).toEqual(results);

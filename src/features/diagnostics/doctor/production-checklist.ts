@@ -20,23 +20,23 @@ import { getRunbookBaseUrl } from "../../../render/monitoring/prometheus-config.
 import { isRemoteUrl } from "../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
-import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
+import type { NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
 import { adaptActions } from "../../../cluster/adapt-remedy.ts";
 import { describeSimultaneousReboots, STAGGER_REBOOTS } from "../../../cluster/automatic-reboots.ts";
 import { formatHostNames } from "../../../cluster/host-status.ts";
-import { findBackupLocationRisk } from "../../../cluster/backup-location.ts";
-import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
 import { diagnoseServerVersions } from "./doctor-version-checks.ts";
 import { listCriticalFailureDomains } from "../../../config/rules/zone-rules.ts";
 import { getServerDir } from "../../../config/server-user.ts";
-
-/** When a failover and a restore were last tested successfully (wall clock ms), or null if never. */
-export interface LastSuccessfulDrillTimes {
-  failover: number | null;
-  restore: number | null;
-}
+import { fail, pass, type ChecklistInputs, type ChecklistResult } from "./checklist-result.ts";
+import {
+  checkBackupEncryption,
+  checkBackupStore,
+  checkHeartbeat,
+  checkRestoreTested,
+  RUNS_PROMETHEUS,
+} from "./checklist-recovery-checks.ts";
 
 /**
  * One item of the production checklist. The result `unverified` means that Vedette cannot verify the item, so
@@ -47,27 +47,13 @@ export interface ProductionChecklistItem extends SuggestedAction {
   item: string;
   /** The topic, not a statement, because it is shown for failed items too. */
   title: string;
-  result: "pass" | "fail" | "unverified";
+  result: ChecklistResult["result"];
   /** The observed state. */
   observed: string;
 }
 
-/**
- * The maximum age of a failover or restore test (ms). An older test says little about the current deployment.
- */
-const MAX_TEST_AGE_MS = 90 * 86_400_000;
-
-interface ChecklistResult extends Pick<ProductionChecklistItem, "result" | "observed"> {
-  /** How to make the item pass, or how to verify it manually. Empty if it passed. */
-  action: Advice;
-}
-
-interface ChecklistInputs {
-  topology: Topology;
-  snapshot: Snapshot;
-  diagnostics: ClusterDiagnostics;
-  lastTests: LastSuccessfulDrillTimes;
-}
+/** The maximum age of a failover test (ms). An older test says little about the current deployment. */
+const MAX_FAILOVER_TEST_AGE_MS = 90 * 86_400_000;
 
 /**
  * Evaluates the production checklist: general high availability practices and the requirements of Sentinel,
@@ -107,7 +93,10 @@ const CHECKLIST: readonly (readonly [
   ["server-user", "Unprivileged user", checkServerUser],
   ["versions", "Security fixes", checkSecurityFixes],
   ["alerts", "Alert delivery", checkAlerting],
-  ["backups", "Backup schedule", checkBackups],
+  ["heartbeat", "Alert heartbeat", checkHeartbeat],
+  ["backups", "Backup schedule", checkBackupSchedule],
+  ["backup-store", "Backup location", checkBackupStore],
+  ["backup-encryption", "Backup encryption", checkBackupEncryption],
   ["failover-tested", "Failover test", checkFailoverTested],
   ["runbooks", "Incident runbooks", checkRunbooks],
   ["limits", "Resource limits", checkResourceLimits],
@@ -118,14 +107,6 @@ const CHECKLIST: readonly (readonly [
   ["writes", "Write durability", checkWriteDurability],
   ["memory", "Eviction policy", checkEvictionPolicy],
 ];
-
-function pass(observed: string): ChecklistResult {
-  return { result: "pass", observed, action: "" };
-}
-
-function fail(observed: string, action: Advice): ChecklistResult {
-  return { result: "fail", observed, action };
-}
 
 const RESTART_ALL = advise`run ${vedette`restart --all-at-once`}`;
 
@@ -221,13 +202,6 @@ function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
     : { result: "unverified", observed: unverified.message, action: unverified.remedy };
 }
 
-const RUNS_PROMETHEUS: Record<RuntimeKind, boolean> = {
-  local: true,
-  docker: true,
-  hosts: true,
-  kubernetes: false,
-};
-
 function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult {
   const { monitoring } = topology;
   const isRunning = (kind: string) =>
@@ -262,20 +236,6 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
     : fail("Alertmanager is not running", START_PROCESSES);
 }
 
-function checkBackups(inputs: ChecklistInputs): ChecklistResult {
-  const schedule = checkBackupSchedule(inputs);
-  const risk = findBackupLocationRisk(inputs.topology);
-  if (risk === null) return schedule;
-  const observed = `${schedule.observed}; ${risk.message}`;
-  if (schedule.result === "fail") return fail(observed, advise`${schedule.action}; ${risk.remedy}`);
-  // Vedette cannot tell whether a persistent volume outlives its Kubernetes node.
-  return {
-    result: inputs.topology.kubernetes.persistence ? "unverified" : "fail",
-    observed,
-    action: risk.remedy,
-  };
-}
-
 function checkBackupSchedule({
   topology,
   diagnostics: { backups, collectedAt },
@@ -298,27 +258,16 @@ function checkBackupSchedule({
   );
 }
 
-function checkFailoverTested({ lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
-  return checkTestedRecently(
-    lastTests.failover,
-    diagnostics.collectedAt,
-    advise`${vedette`test-failover`}, or ${vedette`drill all --sandbox`}`,
-  );
-}
-
-function checkRestoreTested({ topology, lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
-  const schedule = advise`; to run it monthly, set ${setting("backup.drill", '"0 3 1 * *"')}`;
-  return checkTestedRecently(
-    lastTests.restore,
-    diagnostics.collectedAt,
-    advise`run ${vedette`drill restore --sandbox`}${topology.backup.drill === null ? schedule : ""}`,
-  );
-}
-
-function checkTestedRecently(time: number | null, now: number, action: Advice): ChecklistResult {
-  if (time === null) return fail("no successful test in the history", action);
-  const observed = `last passed ${formatTimeAgo(time, now)}`;
-  return isRecent(time, MAX_TEST_AGE_MS, now) ? pass(observed) : fail(observed, action);
+function checkFailoverTested({
+  lastFailoverTest,
+  diagnostics: { collectedAt },
+}: ChecklistInputs): ChecklistResult {
+  const action = advise`${vedette`test-failover`}, or ${vedette`drill all --sandbox`}`;
+  if (lastFailoverTest === null) return fail("no successful test in the history", action);
+  const observed = `last passed ${formatTimeAgo(lastFailoverTest, collectedAt)}`;
+  return isRecent(lastFailoverTest, MAX_FAILOVER_TEST_AGE_MS, collectedAt)
+    ? pass(observed)
+    : fail(observed, action);
 }
 
 function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {

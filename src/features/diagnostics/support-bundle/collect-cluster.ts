@@ -12,7 +12,7 @@ import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { collectDiagnostics } from "../doctor/collect/collect-diagnostics.ts";
 import { isMasterChange } from "../../history/failover-correlation.ts";
 import { mergeHistoryEntries, formatHistoryJson } from "../../history/history-entries.ts";
-import { findLastSuccessfulDrills } from "../doctor/last-verified.ts";
+import { findLastFailoverTestTime } from "../doctor/last-verified.ts";
 import { readFailovers } from "../../history/read-failovers.ts";
 import { describeStep } from "../../../engine/steps.ts";
 import {
@@ -101,7 +101,7 @@ export async function collectDoctorFiles(ctx: Context): Promise<CollectedBundleF
     topology,
     snapshot,
     diagnostics,
-    lastTests: await findLastSuccessfulDrills(ctx.runtime.store),
+    lastFailoverTest: await findLastFailoverTestTime(ctx.runtime.store),
   });
   const header = { schema: 1, cluster: topology.name };
   return toCollectedBundleFiles(
