@@ -4,6 +4,7 @@ import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
 import { putSelectedServerOnPath } from "../test/support/current-servers.ts";
 import { benchSupervisorRestart } from "./supervisor-restart.ts";
+import { benchArchive } from "./archive.ts";
 import { benchBackup } from "./backup.ts";
 import { benchClients } from "./clients.ts";
 import { benchConsole } from "./console.ts";
@@ -67,6 +68,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   monitoring: benchMonitoring,
   console: benchConsole,
   backup: benchBackup,
+  archive: benchArchive,
   tls: benchTls,
   "reconnect-storm": benchReconnectStorm,
   "large-data": benchLargeData,
@@ -85,10 +87,10 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
 };
 /**
  * The benchmarks that run when none is named. Excludes `kubernetes` and `hosts*`, which would create clusters on
- * other machines, and `scale`, which needs about 18 GB of memory.
+ * other machines, `scale`, which needs about 18 GB of memory, and `archive`, which needs MinIO.
  */
 const DEFAULT_BENCHMARKS = Object.keys(BENCHMARKS).filter(
-  (name) => !["scale", "kubernetes"].includes(name) && !name.startsWith("hosts"),
+  (name) => !["scale", "archive", "kubernetes"].includes(name) && !name.startsWith("hosts"),
 );
 const DEFAULT_RUNS = 5;
 const QUICK_RUNS = 2;
@@ -200,7 +202,9 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
   );
   log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
   log("       the benchmarks hosts-* also take [--data-mb N]... [--minutes N]");
-  log("       the benchmark workload also takes [--data-mb N] [--minutes N] [--write-mb N] [--clients N]");
+  log(
+    "       the benchmarks workload and archive also take [--data-mb N] [--minutes N] [--write-mb N] [--clients N]",
+  );
   log("       the benchmark restore also takes [--data-mb N] [--write-mb N] [--clients N]");
   log("       npm run bench -- --chart RESULTS.json");
   return null;

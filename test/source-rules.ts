@@ -121,7 +121,7 @@ const PURE_FILES = [
   DECISION_FILES,
   /^src\/certificates\/(certificate-expiry|pem)\.ts$/,
   /^src\/(redis\/(aof-format|rdb-keys)|state\/(backup-origin|failover-entries|state-format))\.ts$/,
-  /^src\/features\/(backup\/(backup-(manifest|source)|verification\/load-settings)|archive\/archive-chain)\.ts$/,
+  /^src\/features\/(backup\/(backup-(manifest|source)|verification\/load-settings)|archive\/(archive-chain|chain-index))\.ts$/,
   /^src\/features\/lost-writes\/(describe-losses|failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,
   /^src\/base\/(age-keys|path-spelling|private-keys|user-text|version)\.ts$/,

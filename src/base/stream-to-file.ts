@@ -2,8 +2,9 @@ import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 
 interface StreamToFileOptions {
-  /** Replace the file (`w`, the default), require a new one (`wx`), or append to it (`a`). */
-  flags?: "w" | "wx" | "a";
+  /** Replace the file (`w`, the default), require a new one (`wx`), append to it (`a`), or write at `start` (`r+`). */
+  flags?: "w" | "wx" | "a" | "r+";
+  start?: number;
   /** Sync the content to disk before closing the file. */
   flush?: boolean;
   /** Cannot interrupt a source that is a blocked generator. */
@@ -21,9 +22,9 @@ interface StreamToFileOptions {
 export async function writeStreamToFile(
   source: AsyncIterable<Uint8Array | string>,
   path: string,
-  { flags = "w", flush = false, signal }: StreamToFileOptions = {},
+  { flags = "w", flush = false, start, signal }: StreamToFileOptions = {},
 ): Promise<void> {
-  const file = createWriteStream(path, { flags, flush, mode: 0o600 });
+  const file = createWriteStream(path, { flags, flush, start, mode: 0o600 });
   const closed = new Promise<void>((resolve) => file.once("close", resolve));
   try {
     await pipeline(source, file, { signal });

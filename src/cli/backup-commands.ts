@@ -59,6 +59,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     usage: "backup archive",
     summary: "archive new AOF data now (the supervisor does this continuously)",
     options: [STORE_OPTION, JSON_OPTION],
+    hiddenFlags: ["--worker"],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/archive/backup-archive-command.ts")).runBackupArchiveCommand,
   },
@@ -75,7 +76,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     summary: "load backups into a temporary server and compare them with their source",
     argument: "IDs of backups or safety copies, or `latest`; required unless --all is given",
     options: [
-      ["--all", "verify all backups, but no safety copies"],
+      ["--all", "verify all backups and every file of the archive, but no safety copies"],
       FULL_OPTION,
       IDENTITY_OPTION,
       FROM_CLUSTER_OPTION,

@@ -12,6 +12,7 @@ export const INCIDENT_KINDS = [
   "power-cut",
   "mass-deletion",
   "archive-gap",
+  "archive-damage",
   "missing-backups",
   "missed-switchover",
   "damaged-record",
@@ -165,11 +166,14 @@ export function toIncidentJson(topology: Topology, incident: Incident): Incident
   };
 }
 
-function adviseOnIncident(topology: Topology, incident: Incident): Advice {
+/** Returns the commands that examine or end an incident. */
+export function adviseOnIncident(topology: Topology, incident: Incident): Advice {
   const { id, kind, hasSavedWrites, safetyCopy } = incident;
   if (kind === "mass-deletion") return adviseOnDeletion(topology, incident);
   if (kind === "archive-gap")
     return advise`run ${vedette`backup list`} to see the time ranges that can be restored`;
+  if (kind === "archive-damage")
+    return advise`find out what changes files in the store, and put the file back if you have a copy; ${vedette`backup list`} shows the times that can still be restored; to end the alert, run ${vedette`acknowledge ${id} --reason TEXT`}`;
   if (kind === "missing-backups")
     return advise`check that the store's disk is mounted, and what else deletes files there; ${vedette`backup list`} shows the remaining backups`;
   if (kind === "missed-switchover")

@@ -143,7 +143,7 @@ export class SupplementalConsoleDataLoader {
   getLatest(snapshot: Snapshot, history: readonly HistoryEvent[]): SupplementalConsoleData {
     this.observed = { snapshot, history };
     const isBackupEvent = ({ kind }: HistoryEvent) =>
-      ["backup", "restore", "archive-gap", "missing-backups"].includes(kind);
+      ["backup", "restore", "archive-gap", "archive-damage", "missing-backups"].includes(kind);
     const linkedReplicaCount = snapshot.nodes.filter(({ link }) => link === "up").length;
     return {
       // Loading failovers reads the logs of all nodes, so reload only when the history grows or the number of

@@ -1,4 +1,4 @@
-import { execFile, type StdioOptions } from "node:child_process";
+import { execFile, type ChildProcess, type StdioOptions } from "node:child_process";
 import { closeSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { getErrorCode } from "../base/errors.ts";
@@ -24,11 +24,26 @@ export async function runDetachedCliCommand(
   logFile: string,
   ...command: string[]
 ): Promise<string | null> {
+  return waitForCommand(spawnSupervisedCommand(topology, logFile, command, "ignore"), logFile);
+}
+
+/** Starts a `vedette` command like `runDetachedCliCommand`, with pipes for stdin and stdout if `io` says so. */
+export function spawnSupervisedCommand(
+  topology: Topology,
+  logFile: string,
+  command: readonly string[],
+  io: "ignore" | "pipe",
+): ChildProcess {
   const logFd = openLogFile(logFile, "w");
-  const stdio = ["ignore", "ignore", logFd] satisfies StdioOptions;
+  const stdio = [io, io, logFd] satisfies StdioOptions;
   const options = { cwd: topology.baseDir, stdio, env: { ...process.env, VEDETTE_VIA: "supervisor" } };
   const child = spawnDetached(process.execPath, buildCliArgs(topology, command), options);
   closeSync(logFd);
+  return child;
+}
+
+/** Waits until a command has exited. Returns null on success, otherwise the reason for the failure. */
+export async function waitForCommand(child: ChildProcess, logFile: string): Promise<string | null> {
   const failure = await new Promise<string | null>((resolve) => {
     child.once("error", (error) => resolve(error.message));
     child.once("close", (code, signal) => {

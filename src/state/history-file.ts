@@ -44,6 +44,7 @@ export interface HistoryEvent {
     | "lost-writes-unknown"
     | "safety-copy-deleted"
     | "archive-gap"
+    | "archive-damage"
     | "acknowledged"
     | "writes-stopped"
     | "writes-resumed"

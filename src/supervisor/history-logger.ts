@@ -17,6 +17,7 @@ const EVENT_LEVELS: Partial<Record<HistoryEvent["kind"], LogLevel>> = {
   "lost-writes-unknown": "warn",
   "safety-copy-deleted": "warn",
   "archive-gap": "warn",
+  "archive-damage": "warn",
   "missing-backups": "warn",
   "node-unresponsive": "warn",
   "protection-lost": "warn",

@@ -116,6 +116,7 @@ export const FLAGS = [
   "--progress", // report progress on stderr even with --json
   "--reboot-phase <phase>",
   "--reboot-remaining <hosts>", // the hosts that a rolling reboot still needs to reboot, separated by commas
+  "--worker", // archive once for each line on stdin
 ] as const;
 
 export type Flag = (typeof FLAGS)[number];

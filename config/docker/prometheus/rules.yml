@@ -447,7 +447,7 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteKeyCountDrop.md
       - alert: VedetteBackupFailed
         expr: |-
-          max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
+          max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|ARCHIVE_DAMAGED|DRILL_FAILED"}) > 0
           or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing"})
             and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         for: 1m

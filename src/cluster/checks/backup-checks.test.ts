@@ -88,10 +88,12 @@ describe("the AOF archive check", () => {
     expect([countFindings(false), countFindings(true)]).toEqual([0, 1]);
   });
 
-  it("allows 15 s of lag even with a very short interval", () => {
+  it("allows 15 s of lag even with a very short interval, and 3 minutes for a run that has not failed", () => {
     const frequent = { ...archiving, backup: { ...archiving.backup, archiveIntervalMs: 1_000 } };
-    expect(listBackupFindings({ archive: createArchiveStatus(14_000) }, frequent)).toEqual([]);
-    expect(listBackupFindings({ archive: createArchiveStatus(15_001) }, frequent)).toHaveLength(1);
+    const countFindings = (lagMs: number, error: string | null) =>
+      listBackupFindings({ archive: createArchiveStatus(lagMs, error) }, frequent).length;
+    expect([countFindings(14_000, "no store"), countFindings(15_001, "no store")]).toEqual([0, 1]);
+    expect([countFindings(180_000, null), countFindings(180_001, null)]).toEqual([0, 1]);
   });
 
   it("reports nothing before the first archive, when archiving is disabled, or during an operation", () => {

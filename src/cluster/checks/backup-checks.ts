@@ -4,6 +4,7 @@ import { shouldSaveCredentials } from "../backup-location.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { advise, APPLY_CONFIG, setting, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
+import { adviseOnIncident, listOpenIncidents } from "../incident.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
@@ -18,6 +19,7 @@ export function checkBackups(view: SnapshotWithTopology): Finding[] {
     checkSavedCredentials(view),
     checkArchiveSpace(view) ?? checkArchiveLag(view),
     checkRestoreTest(view),
+    checkArchiveDamage(view),
   ].filter((each) => each !== null);
 }
 
@@ -67,6 +69,9 @@ function checkSavedCredentials({ topology, snapshot }: SnapshotWithTopology): Fi
 
 const MIN_ARCHIVE_LAG_LIMIT_MS = 15_000;
 
+/** How long a run that has not failed may take, in ms. The daily one uploads a base file. */
+const MAX_ARCHIVE_RUN_MS = 180_000;
+
 /**
  * How many intervals the archive may fall behind before it is reported. A node restart or a large base file
  * can delay it harmlessly.
@@ -102,6 +107,16 @@ function checkArchiveSpace({ topology, snapshot }: SnapshotWithTopology): Findin
   });
 }
 
+/** Reports the newest damage to the archive until an operator acknowledges it. The damage itself stays for the whole retention. */
+function checkArchiveDamage({ topology, snapshot }: SnapshotWithTopology): Finding | null {
+  const incident = listOpenIncidents(snapshot).findLast(({ kind }) => kind === "archive-damage");
+  if (incident === undefined) return null;
+  return createFinding("ARCHIVE_DAMAGED", "warning", null, {
+    message: `the AOF archive is damaged: ${incident.message}`,
+    action: adviseOnIncident(topology, incident),
+  });
+}
+
 function describeArchiveDelay({ archive, supervisor }: Snapshot): string {
   if (archive?.error) return archive.error;
   return supervisor.running
@@ -130,7 +145,8 @@ function checkArchiveLag({ topology, snapshot }: SnapshotWithTopology): Finding 
     archive.isStoreFailing !== true &&
     supervisor.running &&
     !hasElapsed(supervisor.startedAt ?? 0, maxLagMs + 1, observedAt);
-  if (lagMs <= maxLagMs || isCatchingUp) return null;
+  const isRunning = supervisor.running && archive.error === null && lagMs <= MAX_ARCHIVE_RUN_MS;
+  if (lagMs <= maxLagMs || isCatchingUp || isRunning) return null;
   const coverageText =
     archive.restorableUntil === null
       ? "has no recovery point yet"

@@ -72,9 +72,20 @@ export const BACKUP_FINDINGS = {
     severities: ["warning"],
     risk: "point-in-time recovery cannot restore the most recent writes",
     meaning:
-      "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds, or ends in the future. Point-in-time recovery cannot restore the most recent writes. The finding appears earlier if a node has used half of its disk space for unarchived writes, and also if the last run left a gap because the nodes no longer had the files.",
+      "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds (3 minutes while a run is in progress), or ends in the future. Point-in-time recovery cannot restore the most recent writes. The finding appears earlier if a node has used half of its disk space for unarchived writes, and also if the last run left a gap because the nodes no longer had the files.",
     action:
       "Run `vedette backup archive` to retry and see the error. If the message names disk space, free some on the nodes.",
+  },
+  ARCHIVE_DAMAGED: {
+    rank: 755,
+    reportedBy: "status",
+    group: "backups",
+    severities: ["warning"],
+    risk: "point-in-time recovery cannot restore some of the archived time",
+    meaning:
+      "A file of the AOF archive is missing from the store, or was changed. Its chain cannot restore any later time. If that chain was active, a new one starts, from before the damage if the nodes still have those writes.",
+    action:
+      "Find out what changes files in the store, and put the file back if you have a copy. `vedette backup list` shows the times that can be restored. The finding ends when you acknowledge the incident.",
   },
   DRILL_FAILED: {
     rank: 770,

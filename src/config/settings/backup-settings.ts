@@ -181,7 +181,7 @@ const BACKUP_KEYS = {
   pointInTime: defineBooleanKey(false, "Archive append-only files continuously for point-in-time recovery"),
   archiveIntervalMs: defineDurationKey(
     "archiveInterval",
-    "1m",
+    "10s",
     "How often new writes are archived, which limits the data loss if all hosts fail",
   ),
   archiveRetentionMs: defineDurationKey("archiveRetention", "7d", "How long archived writes are kept"),

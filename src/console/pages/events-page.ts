@@ -53,6 +53,7 @@ const KIND_BADGES: Record<HistoryEvent["kind"], [tone: BadgeTone, label: string]
   "safety-copy-deleted": ["warn", "Safety copy deleted"],
   "slow-command": ["warn", "Slow command"],
   "archive-gap": ["warn", "Archive gap"],
+  "archive-damage": ["warn", "Archive damaged"],
   "missing-backups": ["warn", "Missing backups"],
   acknowledged: ["neutral", "Incident acknowledged"],
   "writes-stopped": ["bad", "Writes failing"],

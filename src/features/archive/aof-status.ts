@@ -10,7 +10,7 @@ import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getPersistenceInfo, getReplicationInfo, getServerInfo, type ParsedInfo } from "../../redis/info.ts";
 import type { DataFile } from "../../runtimes/interface/node-data.ts";
 import type { AofArchivePosition } from "../../state/state-records.ts";
-import type { ArchiveChain } from "./archive-chain.ts";
+import { getLastArchivedCommandTime, type ArchiveChain } from "./archive-chain.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 
 /** The configured directory and manifest name of a node's append-only files. */
@@ -171,16 +171,6 @@ export interface AofStatus {
 /** How long Redis may postpone an AOF write while the disk is busy, in ms (aof.c, flushAppendOnlyFile). */
 const MAX_AOF_WRITE_DELAY_MS = 2_000;
 
-/** Returns the reason to archive from a node other than `id`, or null if that node is still suitable. */
-export function findReasonToSwitchArchiveNode({ nodes, master }: Snapshot, id: string): string | null {
-  const node = nodes.find((each) => each.node === id);
-  if (node === undefined) return `${id} is no longer part of the cluster`;
-  if (node.state !== "up") return `${id} is not responding`;
-  const hasOtherReplica = nodes.some((each) => each.node !== id && isConnectedReplica(each));
-  if (master?.node === id) return hasOtherReplica ? `${id} is now the master` : null;
-  return hasOtherReplica && !isConnectedReplica(node) ? `${id} is disconnected from its master` : null;
-}
-
 /** Returns the reason why a node's new writes cannot be appended to a chain, or null if they can. */
 export function findReasonToCloseAofChain(
   chain: Pick<ArchiveChain, "node" | "runId">,
@@ -214,19 +204,11 @@ function isContinuous(last: AofArchivePosition, now: AofArchivePosition): boolea
  * For a master or a connected replica, this is the observation time minus the replication lag and the
  * possible AOF write delay. For any other node, it is the time of the last archived command.
  */
-export function getRecoverableUntil(
-  { nodes, observedAt }: Snapshot,
-  { node: id, segments }: ArchiveChain,
-): number {
-  const node = nodes.find((each) => each.node === id);
-  const lastCommandTime = getLastArchivedCommandTime({ segments });
+export function getRecoverableUntil({ nodes, observedAt }: Snapshot, chain: ArchiveChain): number {
+  const node = nodes.find((each) => each.node === chain.node);
+  const lastCommandTime = getLastArchivedCommandTime(chain);
   if (node?.state !== "up") return lastCommandTime;
   const lagSeconds = node.role === "master" ? 0 : isConnectedReplica(node) ? node.lagSeconds : null;
   if (lagSeconds === null) return lastCommandTime;
   return Math.max(lastCommandTime, observedAt - MAX_AOF_WRITE_DELAY_MS - lagSeconds * 1000);
-}
-
-/** Returns the last timestamp in a chain's segments (Unix time in ms), or 0 if there is none. */
-export function getLastArchivedCommandTime({ segments }: Pick<ArchiveChain, "segments">): number {
-  return (segments.findLast(({ lastTime }) => lastTime !== null)?.lastTime ?? 0) * 1000;
 }

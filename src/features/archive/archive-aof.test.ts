@@ -26,12 +26,9 @@ import {
   type ArchiveChain,
   type ChainSegment,
 } from "./archive-chain.ts";
-import {
-  getRecoverableUntil,
-  findReasonToCloseAofChain,
-  findReasonToSwitchArchiveNode,
-  type AofStatus,
-} from "./aof-status.ts";
+import { getRecoverableUntil, findReasonToCloseAofChain, type AofStatus } from "./aof-status.ts";
+
+import { decidePass } from "./pass-decision.ts";
 
 const createSegment = (change: Partial<ChainSegment> = {}): ChainSegment => ({
   file: "chain-1.000001.aof.gz",
@@ -47,7 +44,7 @@ const createSegment = (change: Partial<ChainSegment> = {}): ChainSegment => ({
 });
 
 const createChain = (change: Partial<ArchiveChain> = {}): ArchiveChain => ({
-  schema: 1,
+  schema: 2,
   id: "chain-1",
   cluster: "mymaster",
   origin: null,
@@ -70,7 +67,7 @@ const createChain = (change: Partial<ArchiveChain> = {}): ArchiveChain => ({
 describe("archive chains", () => {
   it("parses a valid chain manifest and rejects damaged or newer ones", () => {
     expect(parseArchiveChainManifest(JSON.stringify(createChain()))).toEqual(createChain());
-    for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...createChain(), schema: 2 })])
+    for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...createChain(), schema: 3 })])
       expect(() => parseArchiveChainManifest(text)).toThrow(
         /the manifest is corrupted|needs a newer version of Vedette/,
       );
@@ -102,7 +99,7 @@ describe("archive chains", () => {
 
   it("lists the chains that cover a time, with the most recent base first", () => {
     const [a, b] = [createChain({ id: "a" }), createChain({ id: "b", from: 150_000, until: 300_000 })];
-    const found = [99_999, 100_000, 149_999, 160_000, 300_000, 300_001].map((time) =>
+    const found = [99_999, 100_000, 149_999, 160_000, 300_000, 301_000].map((time) =>
       findAofChainsCoveringTime([a, b], time).map(({ id }) => id),
     );
     expect(found).toEqual([[], ["a"], ["a"], ["b", "a"], ["b"], []]);
@@ -114,7 +111,7 @@ describe("archive chains", () => {
       createSegment({ firstTime: null, lastTime: null }),
       createSegment({ firstTime: 120, lastTime: 130 }),
     ];
-    const countNeeded = (time: number) => selectSegmentsUpTo(createChain({ segments }), time).length;
+    const countNeeded = (time: number) => selectSegmentsUpTo(segments, time).length;
     expect([99_000, 105_000, 110_999, 119_000, 120_000, 131_000].map(countNeeded)).toEqual([
       0, 1, 2, 2, 3, 3,
     ]);
@@ -127,7 +124,7 @@ describe("archive chains", () => {
       createSegment({ firstTime: 120, lastTime: 130, startsWithTime }),
       createSegment({ firstTime: 140, lastTime: 150, startsWithTime }),
     ];
-    expect(selectSegmentsUpTo(createChain({ segments }), 110_000)).toEqual(segments.slice(0, 2));
+    expect(selectSegmentsUpTo(segments, 110_000)).toEqual(segments.slice(0, 2));
   });
 
   it("continues from the last archived incremental file and stops at a missing one", () => {
@@ -157,13 +154,34 @@ describe("archive chains", () => {
     const spans = listRecoveryWindows([
       createChain({ from: 300_000, until: 400_000 }),
       createChain({ from: 100_000, until: 200_000 }),
-      createChain({ from: 201_000, until: 250_000 }),
+      createChain({ from: 200_000, until: 250_000 }),
       createChain({ from: 210_000, until: 220_000 }),
     ]);
     expect(spans).toEqual([
-      { from: 100_000, until: 250_000 },
-      { from: 300_000, until: 400_000 },
+      { from: 100_000, until: 249_000 },
+      { from: 300_000, until: 399_000 },
     ]);
+  });
+
+  it("lists only complete seconds, each of which a chain restores", () => {
+    const chains = [
+      createChain({ from: 100_700, until: 200_940 }),
+      createChain({ from: 201_300, until: 210_000 }),
+    ];
+    const windows = listRecoveryWindows(chains);
+    expect(windows).toEqual([
+      { from: 100_000, until: 199_000 },
+      { from: 201_000, until: 209_000 },
+    ]);
+    for (const time of windows.flatMap(({ from, until }) => [from, until]))
+      expect(findAofChainsCoveringTime(chains, time)).toHaveLength(1);
+  });
+
+  it("uses the incomplete last second of a chain only if no chain has all of it", () => {
+    const [older, newer] = [createChain({ until: 300_000 }), createChain({ from: 150_000, until: 200_500 })];
+    expect(findAofChainsCoveringTime([newer, older], 200_000)).toEqual([older, newer]);
+    const behind = { ...newer, delays: [{ from: 200_100, until: null }] };
+    expect(findAofChainsCoveringTime([behind], 200_000)).toEqual([]);
   });
 
   it("expires old chains once newer ones cover the retention period, but never the active or last one", () => {
@@ -253,6 +271,10 @@ describe("archive source checks", () => {
 
   it("switches to another node when the source is the master, is down or has lost its link", () => {
     const { snapshot } = buildDefaultCluster();
+    const findReasonToSwitchArchiveNode = (observed: typeof snapshot, node: string) => {
+      const plan = decidePass(createChain({ node }), observed, null);
+      return plan.action === "extend" ? plan.switchReason : plan.reason;
+    };
     const withNodeChanges = (id: string, changes: object) => ({
       ...snapshot,
       nodes: snapshot.nodes.map((each) => (each.node === id ? { ...each, ...changes } : each)),
@@ -271,6 +293,10 @@ describe("archive source checks", () => {
       nodes: snapshot.nodes.map((each) => ({ ...each, link: "down" as const })),
     };
     expect(findReasonToSwitchArchiveNode(allLinksDown, "redis-slave-1")).toBeNull();
+  });
+
+  it("closes a chain of schema 1 instead of converting it", () => {
+    expect(decidePass(createChain({ schema: 1 }), buildDefaultCluster().snapshot, null).action).toBe("close");
   });
 
   it("covers up to the observation time on a connected node, otherwise up to its last command", () => {
@@ -319,7 +345,7 @@ describe("archive runs", () => {
     await writeAofChainManifest(store, chain);
     const [segment] = (await readAofChainManifest(store, chain.id))!.segments;
     expect(await store.read(segment!.file)).toHaveLength(segment!.bytes);
-    await deleteAofChain(store, chain);
+    await deleteAofChain(store, chain, new AbortController().signal);
     expect(await store.list()).toEqual([]);
   });
 

@@ -1,15 +1,15 @@
 import { describeError } from "../../base/errors.ts";
 import type { RedisNode } from "../../config/topology.ts";
-import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../backup/catalog/backup-ownership.ts";
+import { loadBackupOwnerIdentity } from "../backup/catalog/backup-ownership.ts";
 import { assertStorePresent } from "../backup/catalog/missing-store.ts";
-import { chooseBackupSourceNode } from "../backup/backup-source.ts";
 import { isStoreError } from "../backup/store/backup-store.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
-import { withNodeConnection, withTaskLock, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import {
   assertArchiveEnabled,
   createArchiveRunContext,
   toArchiveRunResult,
+  withArchiveLock,
   type AofArchiveRunResult,
 } from "./archive-run.ts";
 import {
@@ -22,27 +22,28 @@ import {
 } from "./extend-chain.ts";
 import {
   getAofChainBytes,
+  getLastArchivedCommandTime,
   getLastArchivedFile,
   listArchiveGaps,
-  listChainWindows,
+  listChainRanges,
   withoutFutureTimes,
   type ArchiveChain,
-  type RecoveryWindow,
 } from "./archive-chain.ts";
-import { getCurrentDelayMs } from "./delay-decision.ts";
+import { recordArchiveGaps } from "./archive-upkeep.ts";
+import { decidePass, MAX_SOURCE_DELAY_MS } from "./pass-decision.ts";
 import {
+  listChainFiles,
   readAofChainCatalog,
+  readChainIndex,
   readAofChainManifest,
   updateAofChainManifest,
   writeAofChainManifest,
 } from "./chain-store.ts";
 import {
   AofDisabledError,
-  getLastArchivedCommandTime,
   getRecoverableUntil,
   hasReconnected,
   findReasonToCloseAofChain,
-  findReasonToSwitchArchiveNode,
   type AofStatus,
   requestAofRewrite,
   readAofLocation,
@@ -55,14 +56,9 @@ import {
   type AofArchiveState,
   type ReplacedAofChain,
 } from "../../state/state-records.ts";
-import { checkNotDiverged } from "../../cluster/divergence.ts";
-import { recordIncident } from "../../state/incident-record.ts";
 import { findEncodingChange } from "./encoding-policy.ts";
-import { deleteExpiredChains } from "./expire-chains.ts";
-import { listGapIncidents } from "./gap-policy.ts";
 import { releaseArchivedFiles, releaseStoredFiles } from "./held-files.ts";
 import { decideRollover } from "./rollover-policy.ts";
-import { StoreFullError } from "../backup/store/store-space.ts";
 import {
   continueAfterRecord,
   isStoreFailure,
@@ -73,8 +69,8 @@ import {
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import { queryInfo } from "../../redis/connection.ts";
 
-/** How long the archived node may be behind the master before another node takes over, in ms. */
-const MAX_SOURCE_DELAY_MS = 15_000;
+/** A run that has taken longer reads the manifest again before it replaces it, in case another host has taken over, in ms. */
+const MAX_MANIFEST_AGE_MS = 5_000;
 
 const EMPTY_STATE: AofArchiveState = {
   node: null,
@@ -100,7 +96,7 @@ export async function archiveAof(
 ): Promise<AofArchiveRunResult> {
   const { runtime, clock } = ctx;
   assertArchiveEnabled(ctx);
-  return withTaskLock(ctx, "archive", async () => {
+  return withArchiveLock(ctx, signal, async () => {
     try {
       const job = await createArchiveRunContext(ctx, store, signal);
       await assertStorePresent(ctx, store, job.action);
@@ -110,13 +106,13 @@ export async function archiveAof(
       const { chain, addedBytes, newChainReason, position, replaced } = pass;
       const { id, node, from, until } = chain;
       const replacedChains = replaced === undefined ? waiting : [...waiting, replaced];
-      const restorableUntil = listChainWindows(chain).at(-1)?.until ?? record.restorableUntil;
+      const restorableUntil = listChainRanges(chain).at(-1)?.until ?? record.restorableUntil;
       const error = restorableUntil === until ? null : `${node} is behind its master`;
       const hasChainChanged =
         newChainReason !== null ||
         pass.hasNewWindow === true ||
         waiting.length < record.replacedChains.length;
-      const gaps = hasChainChanged ? await cleanUpArchive(job, id, replacedChains) : [];
+      const gaps = hasChainChanged ? await recordArchiveGaps(ctx, store, replacedChains) : [];
       // Another node or host may have provided that time.
       const isLosingFiles = pass.hasMissingFile === true && gaps.some((gap) => gap.until >= from);
       const state = { node, restorableUntil, error, isLosingFiles, chain: id, position, replacedChains };
@@ -136,11 +132,6 @@ export async function archiveAof(
           error: describeError(error),
           isStoreFailing: isStoreFailure(error),
         });
-      // No chain can start in a full store, so only this makes a shorter retention take effect.
-      if (error instanceof StoreFullError) {
-        const openChains = [record.chain ?? [], record.replacedChains.map(({ id }) => id)].flat();
-        await deleteExpiredChains({ ctx, store, origin: await getClusterBackupOrigin(ctx) }, openChains);
-      }
       throw error;
     }
   });
@@ -156,20 +147,6 @@ type ArchivePassResult = Pick<AofArchiveRunResult, "addedBytes" | "newChainReaso
   /** True if the previous chain ended because its node no longer had the next file. */
   hasMissingFile?: boolean;
 };
-
-/** Deletes the expired chains, records an incident for each long gap between the others, and returns all gaps. */
-async function cleanUpArchive(
-  job: AofArchiveRunContext,
-  activeId: string,
-  replacedChains: readonly ReplacedAofChain[],
-): Promise<RecoveryWindow[]> {
-  const { topology, runtime, clock } = job.ctx;
-  const remaining = await deleteExpiredChains(job, [activeId, ...replacedChains.map(({ id }) => id)]);
-  const gaps = listArchiveGaps(remaining, clock.now());
-  for (const incident of listGapIncidents(topology.backup, gaps, replacedChains, clock.now()))
-    await recordIncident(runtime.store, incident, { kind: "archive-gap", by: "vedette backup archive" });
-  return gaps;
-}
 
 /** Releases the held files that neither an open chain nor a new one would need. A failure leaves them to the next run. */
 async function releaseOnAllNodes(
@@ -194,16 +171,19 @@ async function runArchivePass(
   job: AofArchiveRunContext,
   record: AofArchiveState,
 ): Promise<ArchivePassResult> {
-  const { ctx, snapshot } = job;
+  const { ctx, snapshot, store } = job;
+  const readAt = ctx.clock.monotonic();
   const active = record.chain === null ? null : await readActiveChain(job, record.chain);
-  if (record.position === null || active === null || active.ended !== null)
-    return startFreshChain(job, continueAfterRecord(job, record, "there is no active chain"));
+  if (record.position === null || active === null || active.ended !== null) {
+    const reason =
+      active?.damage === undefined ? "there is no active chain" : "the previous chain is damaged";
+    return startFreshChain(job, continueAfterRecord(job, record, reason));
+  }
+  const plan = decidePass(active, snapshot, await ctx.runtime.store.read(REPLICATION_DELAYS_RECORD));
   const node = ctx.topology.redis.nodes.find(({ id }) => id === active.node);
-  const switchReason =
-    findReasonToSwitchArchiveNode(snapshot, active.node) ?? (await findLagReason(job, active.node));
-  if (node === undefined)
-    return closeAndRestartChain(job, active, `${active.node} is no longer part of the cluster`);
-  if (await wasClockSetBack(job, node, active)) return restartAfterClockChange(job);
+  if (node !== undefined && (await wasClockSetBack(job, node, active))) return restartAfterClockChange(job);
+  if (plan.action === "close") return closeAndRestartChain(job, active, plan.reason);
+  if (node === undefined) throw new Error(`the snapshot has ${active.node}, but the topology does not`);
   const { position } = record;
   // The chain stays active if no other node can take over.
   const switchNode = async (
@@ -218,22 +198,19 @@ async function runArchivePass(
     await closeChain(job, last, reason);
     return next;
   };
-  // The new part of a diverged replica's AOF is not archived.
-  const status = snapshot.nodes.find((each) => each.node === node.id);
-  const divergence = status === undefined ? null : checkNotDiverged(status);
-  if (divergence !== null) return closeAndRestartChain(job, active, divergence.reason);
-  if (switchReason !== null && !isNodeUp(job, node.id)) return switchNode(active, switchReason);
+  if (plan.action === "switch") return switchNode(active, plan.reason);
   const outcome = await continueChain(job, node, active, position);
   if ("endReason" in outcome) return closeAndRestartChain(job, active, outcome.endReason);
   const { chain: updated, aofStatus, isComplete } = outcome;
-  await updateAofChainManifest(job.store, updated);
+  const isRecent = ctx.clock.monotonic() - readAt < MAX_MANIFEST_AGE_MS;
+  await (isRecent ? writeAofChainManifest : updateAofChainManifest)(store, updated);
   if (!isComplete) {
     const reason = `${node.id} no longer has the AOF file that continues the chain`;
     return { ...(await closeAndRestartChain(job, updated, reason)), hasMissingFile: true };
   }
   const gap = await findGapToFill(job, updated, record.restorableUntil ?? active.until);
   if (gap !== null) return switchNode(updated, gap.reason, gap);
-  if (switchReason !== null) return switchNode(updated, switchReason);
+  if (plan.switchReason !== null) return switchNode(updated, plan.switchReason);
   const rollover = decideRollover(updated, aofStatus, snapshot.observedAt);
   if (rollover.action === "start-chain") return rollOverChain(job, node, outcome, rollover.reason);
   if (rollover.action === "rewrite") await requestAofRewrite(ctx, node, job.action);
@@ -242,7 +219,7 @@ async function runArchivePass(
     addedBytes: getAofChainBytes(updated) - getAofChainBytes(active),
     newChainReason: null,
     position: aofStatus.position,
-    hasNewWindow: listChainWindows(updated).length !== listChainWindows(active).length,
+    hasNewWindow: listChainRanges(updated).length !== listChainRanges(active).length,
   };
 }
 
@@ -264,17 +241,14 @@ async function restartAfterClockChange(job: AofArchiveRunContext): Promise<Archi
   const [reason, now] = ["the clock was set back", ctx.clock.now()];
   const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
   for (const chain of own)
-    if (chain.origin?.id === origin?.id && isFutureTimestamp(chain.until, now))
-      await writeAofChainManifest(store, { ...withoutFutureTimes(chain, now), ended: chain.ended ?? reason });
+    if (chain.origin?.id === origin?.id && isFutureTimestamp(chain.until, now)) {
+      const { segments } = await readChainIndex(store, chain, await listChainFiles(store, chain.id));
+      await writeAofChainManifest(store, {
+        ...withoutFutureTimes(chain, segments, now),
+        ended: chain.ended ?? reason,
+      });
+    }
   return startFreshChain(job, { reason, archivingSince: Infinity });
-}
-
-/** Returns a reason to switch if the node stays behind the master, and the node that would take over does not. */
-async function findLagReason({ ctx, snapshot }: AofArchiveRunContext, id: string): Promise<string | null> {
-  const record = await ctx.runtime.store.read(REPLICATION_DELAYS_RECORD);
-  const getDelayMs = (node: string) => getCurrentDelayMs(record, node, snapshot.observedAt);
-  const next = chooseBackupSourceNode(snapshot)?.node ?? id;
-  return getDelayMs(id) > MAX_SOURCE_DELAY_MS && getDelayMs(next) === 0 ? `${id} is behind its master` : null;
 }
 
 /** Returns how to start a chain on another node if the chain has a long gap after `since` (Unix ms), and that node has most of it. */

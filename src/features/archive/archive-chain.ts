@@ -9,7 +9,7 @@ import { parseVersionedManifest, countSchema, displayTextSchema } from "../backu
 const timestampSchema = z.number().nonnegative().max(8.64e15);
 
 /** A stored part of a node's append-only file. */
-const ChainSegment = z.object({
+export const ChainSegment = z.object({
   file: z.string(),
   /** The name of the AOF file on the node. The segment holds its bytes from `start` up to `end`. */
   aof: z.string(),
@@ -26,16 +26,38 @@ const ChainSegment = z.object({
 });
 export type ChainSegment = z.infer<typeof ChainSegment>;
 
-const CHAIN_SCHEMA_VERSION = 1;
+/** The segments that have left a chain's manifest for its index pages. */
+const PagedSegments = z.object({
+  count: countSchema,
+  bytes: countSchema,
+  plainBytes: countSchema,
+  lastTime: z.number().nullable(),
+  /** The name of the newest page, and the number and size of all pages. */
+  lastPage: z.string(),
+  pageCount: countSchema,
+  pageBytes: countSchema,
+});
+
+/** The first file of a chain that the store does not have as it was written. */
+const ChainDamage = z.object({
+  file: z.string().regex(/^[\w.-]+$/),
+  problem: z.enum(["missing", "size", "checksum"]),
+  /** The chain has all writes before this time (Unix ms). */
+  from: timestampSchema,
+});
+export type ChainDamage = z.infer<typeof ChainDamage>;
+
+/** Schema 1 lists all segments in the manifest. */
+export const CHAIN_SCHEMA_VERSION = 2;
 
 /**
  * An archive chain: an AOF base and all later commands of its node, without gaps. It can recover the data of
- * any second between `from` and `until`, except during its `delays`.
+ * any second between `from` and `until`, except during its `delays` and after its `damage`.
  *
  * A chain belongs to one node and one run of its server process. It continues through the node's AOF rewrites.
  */
 const chainFieldsSchema = z.object({
-  schema: z.literal(CHAIN_SCHEMA_VERSION),
+  schema: z.literal([1, CHAIN_SCHEMA_VERSION]),
   id: z.string().regex(/^chain-[\w-]+$/),
   cluster: z.string().regex(CLUSTER_NAME_PATTERN),
   /** The cluster that created the chain; null if it had no identity yet. */
@@ -65,7 +87,10 @@ const chainFieldsSchema = z.object({
   delays: z.array(z.object({ from: timestampSchema, until: timestampSchema.nullable() })).default([]),
   /** When no supervisor compared the node with the master (Unix time in ms), earliest first. */
   unobserved: z.array(z.object({ from: timestampSchema, until: timestampSchema })).default([]),
+  paged: PagedSegments.optional(),
+  /** The segments after the paged ones. It is empty only if the chain has no segment. */
   segments: z.array(ChainSegment),
+  damage: ChainDamage.optional(),
   /** Why the chain was closed; null while it is active. */
   ended: z.string().nullable(),
 });
@@ -74,8 +99,10 @@ const chainFieldsSchema = z.object({
  */
 const ArchiveChain = chainFieldsSchema
   .refine(
-    ({ id, base, segments }) =>
-      isChainFile(id, "base\\.rdb", base.file) && segments.every(({ file }) => isSegmentFile(id, file)),
+    ({ id, base, segments, damage }) =>
+      isChainFile(id, /^base\.rdb(?:\.gz)?(?:\.age)?$/, base.file) &&
+      segments.every(({ file }) => isSegmentFile(id, file)) &&
+      (damage?.file.startsWith(`${id}.`) ?? true),
     "the manifest refers to a file that does not belong to this archive chain",
   )
   .refine(({ from, until }) => from <= until, "the manifest's end time is before its start time");
@@ -86,14 +113,16 @@ export type StoredAofChainFile = Pick<ArchiveChain["base"], "file" | "bytes" | "
 
 /** Returns true if `file` has the name of one of the chain's segments. */
 export function isSegmentFile(id: string, file: string): boolean {
-  return isChainFile(id, "\\d+(?:-[a-z0-9-]+)?\\.aof", file);
+  return isChainFile(id, /^\d+(?:-[a-z0-9-]+)?\.aof(?:\.gz)?(?:\.age)?$/, file);
 }
 
-function isChainFile(id: string, pattern: string, file: string): boolean {
-  return (
-    file.startsWith(`${id}.`) &&
-    new RegExp(`^${pattern}(?:\\.gz)?(?:\\.age)?$`).test(file.slice(id.length + 1))
-  );
+/** Returns true if `file` has the name of one of the chain's index pages. */
+export function isIndexPageFile(id: string, file: string): boolean {
+  return isChainFile(id, /^index-[0-9a-f]{32}$/, file);
+}
+
+function isChainFile(id: string, pattern: RegExp, file: string): boolean {
+  return file.startsWith(`${id}.`) && pattern.test(file.slice(id.length + 1));
 }
 
 /** Parses a chain manifest. Throws an error with the reason if the text is not a valid manifest. */
@@ -142,26 +171,53 @@ export function parseIncrementNumber(name: string): number {
   return Number(/\.(\d+)\.incr\.aof$/.exec(name)?.[1] ?? 0);
 }
 
-/** Returns the names of all stored files of a chain, with the manifest last. */
-export function listAofChainFiles(chain: ArchiveChain): string[] {
-  return [...chain.segments.map(({ file }) => file), chain.base.file, `${chain.id}.json`];
+/** Returns the number of a chain's segments, including the paged ones. */
+export function countSegments({ paged, segments }: Pick<ArchiveChain, "paged" | "segments">): number {
+  return (paged?.count ?? 0) + segments.length;
 }
 
 /** Returns the stored size of a chain's base and segments, in bytes. */
-export function getAofChainBytes({ base, segments }: ArchiveChain): number {
-  return segments.reduce((sum, { bytes }) => sum + bytes, base.bytes);
+export function getAofChainBytes({ base, paged, segments }: ArchiveChain): number {
+  return segments.reduce((sum, { bytes }) => sum + bytes, base.bytes + (paged?.bytes ?? 0));
+}
+
+/** Returns the size of a chain's commands before compression, in bytes. */
+export function getCommandBytes({ paged, segments }: Pick<ArchiveChain, "paged" | "segments">): number {
+  return segments.reduce((sum, { start, end }) => sum + end - start, paged?.plainBytes ?? 0);
+}
+
+/** Returns the last timestamp in a chain's segments (Unix time in ms), or 0 if there is none. */
+export function getLastArchivedCommandTime({
+  paged,
+  segments,
+}: Pick<ArchiveChain, "paged" | "segments">): number {
+  return (segments.findLast(({ lastTime }) => lastTime !== null)?.lastTime ?? paged?.lastTime ?? 0) * 1000;
 }
 
 /**
- * Returns the chains that cover `time` (Unix time in ms). The chain with the most recent base comes first,
+ * Returns the chains that can restore `time` (Unix time in ms). The chain with the most recent base comes first,
  * because it replays fastest. A chain that ends within that second comes last, because it may lack some of its writes.
  */
 export function findAofChainsCoveringTime(chains: readonly ArchiveChain[], time: number): ArchiveChain[] {
-  const covering = chains.filter((chain) =>
-    listChainWindows(chain).some(({ from, until }) => from <= time && time <= until),
-  );
-  const endsEarly = ({ until }: ArchiveChain) => Number(until < time + 1_000);
-  return covering.toSorted((a, b) => endsEarly(a) - endsEarly(b) || b.from - a.from);
+  const second = floorToSecond(time);
+  const endsInThatSecond = (chain: ArchiveChain): boolean =>
+    floorToSecond(chain.until) === second &&
+    chain.damage === undefined &&
+    listChainRanges(chain).at(-1)?.until === chain.until;
+  const newestFirst = chains.toSorted((a, b) => b.from - a.from);
+  return [
+    ...newestFirst.filter((chain) => hasWholeSecond(chain, time)),
+    ...newestFirst.filter(endsInThatSecond),
+  ];
+}
+
+/** Returns true if a chain has all writes of the second of `time` (Unix time in ms). */
+export function hasWholeSecond(chain: ArchiveChain, time: number): boolean {
+  return listChainWindows(chain).some(({ from, until }) => from <= time && time < until + 1_000);
+}
+
+function floorToSecond(time: number): number {
+  return Math.floor(time / 1000) * 1000;
 }
 
 /**
@@ -171,7 +227,7 @@ export function findAofChainsCoveringTime(chains: readonly ArchiveChain[], time:
  * Redis writes one timestamp annotation per second, so a segment can start with commands from the last second
  * of the previous segment, however much later its own first annotation is.
  */
-export function selectSegmentsUpTo({ segments }: ArchiveChain, time: number): ChainSegment[] {
+export function selectSegmentsUpTo(segments: readonly ChainSegment[], time: number): readonly ChainSegment[] {
   const second = Math.floor(time / 1000);
   const last = segments.find(({ lastTime }) => lastTime !== null && lastTime > second);
   if (last === undefined) return segments;
@@ -184,51 +240,84 @@ export interface RecoveryWindow {
   until: number;
 }
 
-/** Returns the time ranges that one chain can restore, earliest first: its own range without its delays. */
-export function listChainWindows(chain: ArchiveChain): RecoveryWindow[] {
-  const windows: RecoveryWindow[] = [];
+/** Returns the periods whose writes a chain has, earliest first. Each can end within a second. */
+export function listChainRanges(chain: ArchiveChain): RecoveryWindow[] {
+  const ranges: RecoveryWindow[] = [];
   let { from } = chain;
+  const until = Math.min(chain.until, chain.damage?.from ?? Infinity);
   const delays = chain.delays.filter((delay) => mayHaveDelayedWrites(chain, delay));
   for (const delay of delays.toSorted((a, b) => a.from - b.from)) {
-    // A restore includes the whole second that it names.
-    windows.push({ from, until: Math.min(chain.until, delay.from - 1_000) });
+    if (delay.from > from) ranges.push({ from, until: Math.min(until, delay.from) });
     from = Math.max(from, Math.ceil((delay.until ?? Infinity) / 1000) * 1000);
   }
-  return [...windows, { from, until: chain.until }].filter((window) => window.from <= window.until);
+  return [...ranges, { from, until }].filter((range) => range.from <= range.until);
+}
+
+/** Returns the first and last second of each period that a chain has in full. A restore includes the whole second that it names. */
+export function listChainWindows(chain: ArchiveChain): RecoveryWindow[] {
+  return listChainRanges(chain)
+    .map(({ from, until }) => ({ from: floorToSecond(from), until: floorToSecond(until) - 1_000 }))
+    .filter(({ from, until }) => from <= until);
 }
 
 /** Returns false if the node caught up without receiving a write. Pings and Sentinel messages also advance the offset. */
-function mayHaveDelayedWrites(chain: ArchiveChain, { from, until }: ArchiveChain["delays"][number]): boolean {
+export function mayHaveDelayedWrites(
+  chain: ArchiveChain,
+  { from, until }: ArchiveChain["delays"][number],
+): boolean {
   if (until === null || until > chain.until) return true;
-  return chain.segments.some(
+  return [{ firstTime: 0, lastTime: chain.paged?.lastTime ?? null }, ...chain.segments].some(
     ({ firstTime, lastTime }) =>
       firstTime !== null && lastTime !== null && firstTime * 1000 <= until && (lastTime + 1) * 1000 > from,
   );
 }
 
-/** Returns the recoverable time ranges, earliest first. Overlapping and adjacent chains are merged. */
+/** Returns the first and last second of each period that can be restored in full, earliest first. */
 export function listRecoveryWindows(chains: readonly ArchiveChain[]): RecoveryWindow[] {
-  const spans: RecoveryWindow[] = [];
-  for (const { from, until } of chains.flatMap(listChainWindows).toSorted((a, b) => a.from - b.from)) {
-    const last = spans.at(-1);
-    // Timestamps have a resolution of one second, so a chain that starts in the next second leaves no gap.
-    if (last !== undefined && from <= last.until + 1_000) last.until = Math.max(last.until, until);
-    else spans.push({ from, until });
-  }
-  return spans;
+  return mergeRanges(chains.flatMap(listChainWindows));
+}
+
+/** Returns the time up to which the chains have writes (Unix ms), or null. Its second may be incomplete. */
+export function getArchiveEnd(chains: readonly ArchiveChain[]): number | null {
+  return mergeRanges(chains.flatMap(listChainRanges)).at(-1)?.until ?? null;
+}
+
+/** Returns the last second that any chain can restore (Unix ms), even if it is incomplete, or null if there is none. */
+export function findLastRestorableSecond(chains: readonly ArchiveChain[]): number | null {
+  const second = floorToSecond(getArchiveEnd(chains) ?? 0);
+  if (findAofChainsCoveringTime(chains, second).length > 0) return second;
+  return listRecoveryWindows(chains).at(-1)?.until ?? null;
+}
+
+/** Returns the chain as its manifest was before any check. A restore finds any damage itself, and the file may be back. */
+export function withoutDamage(chain: ArchiveChain): ArchiveChain {
+  return { ...chain, damage: undefined };
 }
 
 /** Returns the time ranges between the recoverable ones, earliest first. Ignores chains from the future. */
 export function listArchiveGaps(chains: readonly ArchiveChain[], now: number): RecoveryWindow[] {
-  const windows = listRecoveryWindows(chains.filter(({ until }) => !isFutureTimestamp(until, now)));
-  return windows.slice(1).map(({ from }, index) => ({ from: windows[index]?.until ?? from, until: from }));
+  const ranges = mergeRanges(
+    chains.filter(({ until }) => !isFutureTimestamp(until, now)).flatMap(listChainRanges),
+  );
+  return ranges.slice(1).map(({ from }, index) => ({ from: ranges[index]?.until ?? from, until: from }));
+}
+
+function mergeRanges(ranges: readonly RecoveryWindow[]): RecoveryWindow[] {
+  const merged: RecoveryWindow[] = [];
+  for (const { from, until } of ranges.toSorted((a, b) => a.from - b.from)) {
+    const last = merged.at(-1);
+    // Timestamps have a resolution of one second, so a range that starts in the next second leaves no gap.
+    if (last !== undefined && from <= last.until + 1_000) last.until = Math.max(last.until, until);
+    else merged.push({ from, until });
+  }
+  return merged;
 }
 
 /**
  * Formats an archive time in UTC, rounded down to the second, in a format that `restore --to-time` accepts.
  */
 export function formatArchiveTime(time: number): string {
-  return `${new Date(Math.floor(time / 1000) * 1000).toISOString().slice(0, 19)}Z`;
+  return `${new Date(floorToSecond(time)).toISOString().slice(0, 19)}Z`;
 }
 
 /**
@@ -253,9 +342,9 @@ export function findExpiredAofChains(
     .filter(({ until }) => !isFutureTimestamp(until, now))
     .toSorted((a, b) => b.until - a.until);
   let coveredMs = 0;
-  return newestFirst.filter(({ from, until, ended }, index) => {
+  return newestFirst.filter(({ from, until, damage, ended }, index) => {
     const isSuperseded = index > 0 && coveredMs >= keepMs;
-    coveredMs += Math.min(until - from, MAX_AOF_CHAIN_DURATION_MS);
+    coveredMs += Math.min((damage?.from ?? until) - from, MAX_AOF_CHAIN_DURATION_MS);
     return isSuperseded && ended !== null && until < now - keepMs;
   });
 }
@@ -265,10 +354,16 @@ export function findExpiredAofChains(
  * time would otherwise return old data.
  *
  * A chain that starts more than a day from now keeps its range, because the present clock may be the wrong one.
+ *
+ * @param segments all segments of the chain, including the paged ones
  */
-export function withoutFutureTimes(chain: ArchiveChain, now: number): ArchiveChain {
+export function withoutFutureTimes(
+  chain: ArchiveChain,
+  segments: readonly ChainSegment[],
+  now: number,
+): ArchiveChain {
   if (chain.from > now + MAX_AOF_CHAIN_DURATION_MS) return chain;
-  const writeTimes = chain.segments.flatMap(({ lastTime }) => (lastTime === null ? [] : lastTime * 1000));
+  const writeTimes = segments.flatMap(({ lastTime }) => (lastTime === null ? [] : lastTime * 1000));
   const firstAhead = writeTimes.findIndex((time) => time > now);
   // The clock jumped ahead at an unknown time after the last write that is not in the future.
   const end = firstAhead === -1 ? now : (writeTimes[firstAhead - 1] ?? -Infinity);

@@ -38,8 +38,8 @@ const [lost, replacement] = [createChain("lost", 10, 40), createChain("new", 30,
 describe("the archives of a lost cluster and its replacement", () => {
   it("labels each cluster's ranges, and does not merge them", () => {
     expect(listLabeledWindows(afterImport, [replacement, lost]).map(formatLabeledWindow)).toEqual([
-      "1970-01-01T00:00:10Z to 1970-01-01T00:00:40Z (shop-lost, imported)",
-      "1970-01-01T00:00:30Z to 1970-01-01T00:00:50Z (shop-new, this cluster)",
+      "1970-01-01T00:00:10Z to 1970-01-01T00:00:39Z (shop-lost, imported)",
+      "1970-01-01T00:00:30Z to 1970-01-01T00:00:49Z (shop-new, this cluster)",
     ]);
     expect(listLabeledWindows(owner, [lost])).toMatchObject([{ relation: "other cluster" }]);
   });

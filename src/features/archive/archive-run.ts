@@ -1,5 +1,7 @@
+import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../base/remedy.ts";
+import type { Lock } from "../../state/cluster-store.ts";
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { getClusterBackupOrigin } from "../backup/catalog/backup-ownership.ts";
@@ -35,6 +37,34 @@ export function assertArchiveEnabled({ topology }: Context): void {
   throw new VedetteError(`archiving ${topology.name}: backup.pointInTime is not set`, {
     next: advise`set ${setting("backup.pointInTime", "true")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   });
+}
+
+/** How long to wait for another run, in ms. After that, the error names its process. */
+const MAX_WAIT_MS = 120_000;
+
+/** Runs `work` with the archive lock. It waits for the lock, because on a busy cluster the supervisor's runs hold it much of the time. */
+export async function withArchiveLock<T>(
+  ctx: Context,
+  signal: AbortSignal,
+  work: () => Promise<T>,
+): Promise<T> {
+  const { store } = ctx.runtime;
+  const tryAcquire = (): Promise<Lock | null> =>
+    store
+      .acquireLock("archive")
+      .catch(async () => ((await store.isLocked("archive")) ? null : store.acquireLock("archive")));
+  let lock = await tryAcquire();
+  if (lock === null) {
+    ctx.report("waiting for the archive run that is in progress");
+    lock = await pollUntil(tryAcquire, { timeoutMs: MAX_WAIT_MS, intervalMs: 100, signal });
+  }
+  if (lock === null) signal.throwIfAborted();
+  lock ??= await store.acquireLock("archive");
+  try {
+    return await work();
+  } finally {
+    await lock.release();
+  }
 }
 
 /** Observes the cluster for one run. The caller must hold the archive lock. */

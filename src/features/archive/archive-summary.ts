@@ -23,7 +23,8 @@ export function summarizeArchive(
   now: number,
 ): ArchiveSummary {
   const chains = all.filter(({ until }) => !isFutureTimestamp(until, now));
-  const windows = listRecoveryWindows(chains);
+  // A window includes its last second.
+  const windows = listRecoveryWindows(chains).map(({ from, until }) => ({ from, until: until + 1_000 }));
   const sumSince = (since: number, ranges: readonly RecoveryWindow[]) =>
     ranges.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(from, since)), 0);
   const whole = { from: windows[0]?.from ?? now, until: windows.at(-1)?.until ?? now };
@@ -42,7 +43,15 @@ function estimateDailyBytes(chains: readonly ArchiveChain[], since: number, peri
   const segments = chains
     .flatMap((chain) => chain.segments)
     .filter(({ lastTime }) => (lastTime ?? 0) * 1000 > since);
+  // A manifest does not say when the paged segments were written, so assume a steady rate.
+  const paged = chains.map((chain) => {
+    const end = (chain.paged?.lastTime ?? 0) * 1000;
+    const share = end > since ? Math.min(1, (end - since) / Math.max(1, end - chain.from)) : 0;
+    return { bytes: share * (chain.paged?.bytes ?? 0) };
+  });
   const bases = chains.filter(({ from }) => from > since).map(({ base }) => base);
   const newest = chains.toSorted((a, b) => a.from - b.from).at(-1);
-  return Math.round(toDailyBytes(segments) + Math.max(toDailyBytes(bases), newest?.base.bytes ?? 0));
+  return Math.round(
+    toDailyBytes([...paged, ...segments]) + Math.max(toDailyBytes(bases), newest?.base.bytes ?? 0),
+  );
 }

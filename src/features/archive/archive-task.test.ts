@@ -10,12 +10,10 @@ it("logs once when archiving starts to fail and once when it resumes, and reject
   const runtime = { paths: { logs: "/nowhere" } } as SupervisableRuntime;
   const failures = [null, "disk full", "access denied", null, null, "disk full"];
   const output: string[] = [];
-  const archiver = new PeriodicAofArchiver(
-    { ...topology, backup },
-    runtime,
-    (line) => output.push(line),
-    async () => failures.shift() ?? null,
-  );
+  const archiver = new PeriodicAofArchiver({ ...topology, backup }, runtime, (line) => output.push(line), {
+    run: async () => failures.shift() ?? null,
+    close() {},
+  });
   for (let run = 1; run <= 6; run += 1)
     await archiver
       .run({ ...snapshot, observedAt: run * 1_000 })
@@ -35,8 +33,8 @@ it("runs at once when a node stops or restarts, but not when it only times out",
   const backup = { ...topology.backup, pointInTime: true, archiveIntervalMs: 60_000 };
   const runtime = { paths: { logs: "/nowhere" } } as SupervisableRuntime;
   let runCount = 0;
-  const runCommand = async () => ((runCount += 1), null);
-  const archiver = new PeriodicAofArchiver({ ...topology, backup }, runtime, () => {}, runCommand);
+  const worker = { run: async () => ((runCount += 1), null), close() {} };
+  const archiver = new PeriodicAofArchiver({ ...topology, backup }, runtime, () => {}, worker);
   const changes = [
     {},
     {},
@@ -59,8 +57,8 @@ it("keeps its interval after the clock is set back", async () => {
   const backup = { ...topology.backup, pointInTime: true, archiveIntervalMs: 60_000 };
   const runtime = { paths: { logs: "/nowhere" } } as SupervisableRuntime;
   let runCount = 0;
-  const runCommand = async () => ((runCount += 1), null);
-  const archiver = new PeriodicAofArchiver({ ...topology, backup }, runtime, () => {}, runCommand);
+  const worker = { run: async () => ((runCount += 1), null), close() {} };
+  const archiver = new PeriodicAofArchiver({ ...topology, backup }, runtime, () => {}, worker);
   for (const observedAt of [7_200_000, 0, 30_000, 60_000]) await archiver.run({ ...snapshot, observedAt });
   expect(runCount).toBe(3);
 });

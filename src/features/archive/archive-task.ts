@@ -1,16 +1,16 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
-import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { hasElapsed } from "../../base/time-window.ts";
+import { ArchiveWorkerProcess } from "./worker-process.ts";
 
 /**
- * A supervisor task that runs `vedette backup archive` at the configured interval, and whenever a node stops,
+ * A supervisor task that runs the archiver at the configured interval, and whenever a node stops,
  * starts or changes its role. A restart rewrites a replica's AOF, so the archive must move on before all nodes have
- * restarted. The command runs in a detached process, so it continues if the supervisor exits.
+ * restarted.
  */
 export class PeriodicAofArchiver implements SupervisorTask {
   readonly name = "aof-archive";
@@ -25,7 +25,10 @@ export class PeriodicAofArchiver implements SupervisorTask {
     private readonly topology: Topology,
     private readonly runtime: SupervisableRuntime,
     private readonly log: Reporter,
-    private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
+    private readonly worker: Pick<ArchiveWorkerProcess, "run" | "close"> = new ArchiveWorkerProcess(
+      topology,
+      `${runtime.paths.logs}/archive.log`,
+    ),
   ) {}
 
   async run(snapshot: Snapshot): Promise<void> {
@@ -35,6 +38,10 @@ export class PeriodicAofArchiver implements SupervisorTask {
     if (pointInTime ? !isDue : !archive) return;
     this.lastStartedAt = observedAt;
     await (pointInTime ? this.archive() : this.disableArchive());
+  }
+
+  close(): void {
+    this.worker.close();
   }
 
   /** Returns true if the nodes have changed since the last call. A timeout is no change, because a new chain is expensive. */
@@ -48,8 +55,7 @@ export class PeriodicAofArchiver implements SupervisorTask {
   }
 
   private async archive(): Promise<void> {
-    const logFile = `${this.runtime.paths.logs}/archive.log`;
-    const failure = await this.runCommand(this.topology, logFile, "backup", "archive");
+    const failure = await this.worker.run();
     // The task runner logs the reason, but not if it logged the same one recently.
     if ((failure !== null) !== this.isFailing)
       this.log(failure === null ? "AOF archiving has resumed" : "AOF archiving is failing", {

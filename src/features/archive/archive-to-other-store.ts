@@ -1,4 +1,4 @@
-import { withTaskLock, type Context } from "../../engine/context.ts";
+import type { Context } from "../../engine/context.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
 import { getAofChainBytes } from "./archive-chain.ts";
@@ -6,10 +6,10 @@ import {
   assertArchiveEnabled,
   createArchiveRunContext,
   toArchiveRunResult,
+  withArchiveLock,
   type AofArchiveRunResult,
 } from "./archive-run.ts";
 import { updateAofChainManifest } from "./chain-store.ts";
-import { deleteExpiredChains } from "./expire-chains.ts";
 import { continueAfterRecord, startChain } from "./start-chain.ts";
 
 const REASON = "the store is not the configured one";
@@ -24,16 +24,11 @@ export async function archiveAofToOtherStore(
   signal: AbortSignal,
 ): Promise<AofArchiveRunResult> {
   assertArchiveEnabled(ctx);
-  return withTaskLock(ctx, "archive", async () => {
+  return withArchiveLock(ctx, signal, async () => {
     const job = { ...(await createArchiveRunContext(ctx, store, signal)), isOtherStore: true };
     const record = await ctx.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
     const { chain } = await startChain(job, continueAfterRecord(job, record, REASON));
     await updateAofChainManifest(store, { ...chain, ended: REASON });
-    // Another path can lead to the configured store.
-    await deleteExpiredChains(
-      job,
-      [record?.chain ?? [], record?.replacedChains.map(({ id }) => id) ?? []].flat(),
-    );
     return toArchiveRunResult(store, chain, { addedBytes: getAofChainBytes(chain), newChainReason: REASON });
   });
 }

@@ -1,4 +1,6 @@
-import { pollUntil } from "../../base/clock.ts";
+import { StoreFullError } from "../backup/store/store-space.ts";
+import { deleteExpiredChains } from "./archive-upkeep.ts";
+import { runArchiveWorker } from "./archive-worker.ts";
 import { archiveAof } from "./archive-aof.ts";
 import { archiveAofToOtherStore } from "./archive-to-other-store.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";
@@ -8,23 +10,20 @@ import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openLowPriorityBackupContext } from "../backup/open-backups.ts";
 import { renderAofArchiveResult } from "./render-archive.ts";
 
-/** How long to wait for another run, in ms. After that, the error names its process. */
-const MAX_WAIT_MS = 120_000;
-
 /** Implements `vedette backup archive`: adds new AOF data to the point-in-time recovery archive. */
-export async function runBackupArchiveCommand({ io, options }: Invocation): Promise<number> {
+export async function runBackupArchiveCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  const signal = createInterruptAbortSignal(io, "archiving");
+  if (options.worker === true) return runArchiveWorker(invocation, signal).then(() => 0);
   const { ctx, store } = await openLowPriorityBackupContext(io, options);
-  const signal = createInterruptAbortSignal(io, `archiving ${ctx.topology.name}`);
-  // On a busy cluster, the supervisor's runs take a large share of the time.
-  const isIdle = async () => !(await ctx.runtime.store.isLocked("archive"));
-  if (!(await isIdle())) {
-    ctx.report("waiting for the archive run that is in progress");
-    await pollUntil(isIdle, { timeoutMs: MAX_WAIT_MS, intervalMs: 100, signal });
-    signal.throwIfAborted();
-  }
   const archive =
     store.location === getBackupStoreLocation(ctx.topology) ? archiveAof : archiveAofToOtherStore;
-  const result = await archive(ctx, store, signal);
+  const result = await archive(ctx, store, signal).catch(async (error: unknown) => {
+    // No chain can start in a full store, so only this makes a shorter retention take effect.
+    if (error instanceof StoreFullError) await deleteExpiredChains(ctx, store, signal);
+    throw error;
+  });
+  if (result.newChainReason !== null) await deleteExpiredChains(ctx, store, signal);
   if (options.json)
     printJson(io, { schema: 1, ...result, ...toWindowJson(result), spans: result.spans.map(toWindowJson) });
   else io.out(renderAofArchiveResult(result));

@@ -1,4 +1,6 @@
+import { setMaxListeners } from "node:events";
 import { VedetteError } from "../../base/errors.ts";
+import { mapConcurrently } from "../../base/map-concurrently.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
 import { readManifests, type UnreadableManifest } from "../backup/catalog/read-manifests.ts";
 import {
@@ -8,18 +10,36 @@ import {
   type BackupOwnerIdentity,
 } from "../backup/catalog/backup-ownership.ts";
 import {
+  countSegments,
   getAofChainBytes,
+  isIndexPageFile,
   isSegmentFile,
-  listAofChainFiles,
   parseArchiveChainManifest,
   type ArchiveChain,
 } from "./archive-chain.ts";
+import { joinIndexPages, MAX_PAGE_BYTES, parseIndexPage, type ChainIndex } from "./chain-index.ts";
+import type { ChainListing } from "./damage-decision.ts";
 
 /**
- * The maximum size of a chain manifest, like `MAX_MANIFEST_BYTES` for backups. A one-day chain that is
- * extended every second has 86,400 segments.
+ * The maximum size of a chain manifest, like `MAX_MANIFEST_BYTES` for backups. One of schema 1 can list 86,400 segments.
  */
 const MAX_CHAIN_MANIFEST_BYTES = 64 * 1024 * 1024;
+
+/** A chain has thousands of small files, so the time for it is mostly the store's latency. */
+const STORE_CONCURRENCY = 16;
+
+/** Like `mapConcurrently`, for the requests for a chain's files. Each may listen to `signal`. */
+export function mapChainFiles<T, R>(
+  files: readonly T[],
+  signal: AbortSignal,
+  work: (file: T) => Promise<R>,
+): Promise<R[]> {
+  setMaxListeners(0, signal);
+  return mapConcurrently(files, STORE_CONCURRENCY, async (file) => {
+    signal.throwIfAborted();
+    return work(file);
+  });
+}
 
 export interface AofChainCatalog {
   own: ArchiveChain[];
@@ -27,27 +47,41 @@ export interface AofChainCatalog {
   others: ArchiveChain[];
   /** Chains whose manifest cannot be read, so their owner is unknown. */
   unreadable: UnreadableManifest[];
-  /** IDs of the chains with a file behind a delete marker. Empty unless the store is from `includeHidden`. */
-  hidden: Set<string>;
+  /** The IDs of all chains that have a file, even without a manifest. */
+  ids: string[];
 }
 
-/** Reads all chain manifests in a store and groups them by ownership. */
+/** Reads the chain manifests in a store, except those of `skippedIds`, and groups them by ownership. It lists no segments. */
 export async function readAofChainCatalog(
   store: BackupStore,
   owner: BackupOwnerIdentity,
+  skippedIds: ReadonlySet<string> = new Set(),
 ): Promise<AofChainCatalog> {
   const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseArchiveChainManifest };
-  const files = await store.list();
+  const ids = (await store.listStems("chain-")).filter((id) => !skippedIds.has(id));
+  const files = ids.map((id) => ({ name: `${id}.json`, bytes: 0 }));
   const { found, unreadable } = await readManifests(store, files, kind);
-  const hiddenFiles = new Set(files.flatMap(({ name, isHidden }) => (isHidden ? [name] : [])));
-  const hidden = found.filter((chain) => listAofChainFiles(chain).some((file) => hiddenFiles.has(file)));
   const own = new Set(found.filter((chain) => isBackupOwnedBy(owner, getAofChainOwnershipFields(chain))));
-  return {
-    own: [...own],
-    others: found.filter((chain) => !own.has(chain)),
-    unreadable,
-    hidden: new Set(hidden.map(({ id }) => id)),
-  };
+  return { own: [...own], others: found.filter((chain) => !own.has(chain)), unreadable, ids };
+}
+
+/** Lists the files of a chain. Read its manifest first, because an active chain keeps growing. */
+export async function listChainFiles(store: BackupStore, id: string): Promise<ChainListing> {
+  return new Map((await store.list(`${id}.`)).map((file) => [file.name, file]));
+}
+
+/** Reads the index pages in a chain's listing, and returns its segments. */
+export async function readChainIndex(
+  store: BackupStore,
+  chain: ArchiveChain,
+  listing: ChainListing,
+): Promise<ChainIndex> {
+  const files = [...listing.values()].filter(({ name }) => isIndexPageFile(chain.id, name));
+  const pages = await mapConcurrently(files, STORE_CONCURRENCY, async ({ name, bytes }) => {
+    const text = bytes > MAX_PAGE_BYTES ? "" : await store.read(name, MAX_PAGE_BYTES);
+    return text === null ? [] : [[name, parseIndexPage(chain.id, name, text)] as const];
+  });
+  return joinIndexPages(chain, new Map(pages.flat()));
 }
 
 /** Returns the summary of a chain that is used to determine its owner. */
@@ -72,7 +106,7 @@ export async function updateAofChainManifest(store: BackupStore, chain: ArchiveC
   const stored = await readAofChainManifest(store, chain.id);
   if (
     stored !== null &&
-    (stored.ended !== null || stored.until > chain.until || stored.segments.length > chain.segments.length)
+    (stored.ended !== null || stored.until > chain.until || countSegments(stored) > countSegments(chain))
   )
     throw new VedetteError(
       `extending the archive chain ${chain.id}: another run has continued it meanwhile`,
@@ -84,15 +118,23 @@ export async function updateAofChainManifest(store: BackupStore, chain: ArchiveC
 }
 
 /**
- * Deletes all files of a chain. The manifest is deleted last, so that an interrupted deletion stays visible
- * and is retried.
+ * Deletes all files of a chain, including those that an overlapping or killed run has left. The manifest is deleted last, so
+ * that an interrupted deletion stays visible and is retried.
  */
-export async function deleteAofChain(store: BackupStore, chain: ArchiveChain): Promise<void> {
-  // An overlapping or killed run leaves segments that the manifest does not list.
-  const segments = (await store.list())
-    .map(({ name }) => name)
-    .filter((name) => isSegmentFile(chain.id, name));
-  for (const file of new Set([...segments, ...listAofChainFiles(chain)])) await store.delete(file);
+export async function deleteAofChain(
+  store: BackupStore,
+  { id, base }: ArchiveChain,
+  signal: AbortSignal,
+): Promise<void> {
+  const names = [...(await listChainFiles(store, id)).keys()];
+  const segments = names.filter((name) => isSegmentFile(id, name)).toReversed();
+  for (const group of [
+    segments,
+    names.filter((name) => isIndexPageFile(id, name)),
+    [base.file],
+    [`${id}.json`],
+  ])
+    await mapChainFiles(group, signal, (name) => store.delete(name));
 }
 
 /**

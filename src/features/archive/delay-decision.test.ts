@@ -131,7 +131,7 @@ describe("delays in an archive chain", () => {
     expect(listCovered(behind)).toEqual([99]);
     const caughtUp = extend(behind, createRecord(120_500));
     expect(listCovered(caughtUp)).toEqual([99, 121, 200]);
-    expect(listArchiveGaps([caughtUp], 202_000)).toEqual([{ from: 99_000, until: 121_000 }]);
+    expect(listArchiveGaps([caughtUp], 202_000)).toEqual([{ from: 100_000, until: 121_000 }]);
   });
 
   it("lists no gap if another chain covers the delay, or if the node caught up without receiving a write", () => {

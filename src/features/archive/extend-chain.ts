@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { createReadStream } from "node:fs";
-import type { Readable } from "node:stream";
+import { Readable } from "node:stream";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import type { DataFile } from "../../runtimes/interface/node-data.ts";
 import type { BackupOrigin } from "../../state/backup-origin.ts";
@@ -10,6 +10,9 @@ import { isStoreNameTaken, type BackupStore } from "../backup/store/backup-store
 import type { Context } from "../../engine/context.ts";
 import { AofScanner } from "../../redis/aof-format.ts";
 import {
+  CHAIN_SCHEMA_VERSION,
+  countSegments,
+  getLastArchivedCommandTime,
   selectNextIncrementalAofFiles,
   type ArchiveChain,
   type ChainSegment,
@@ -29,8 +32,8 @@ import { assertStoreSpace } from "../backup/store/store-space.ts";
 import { addDelaysToChain } from "./delay-decision.ts";
 import { REPLICATION_DELAYS_RECORD } from "../../state/state-records.ts";
 import { getArchiveUploadOwner, writeAofChainManifest } from "./chain-store.ts";
+import { pageSegments } from "./chain-index.ts";
 import {
-  getLastArchivedCommandTime,
   getRecoverableUntil,
   findReasonToCloseAofChain,
   type AofStatus,
@@ -109,7 +112,7 @@ export async function extendAofChain(
  * @param since the end of the chain before this run (Unix time in ms)
  */
 export async function withRecordedDelays(
-  { ctx }: AofArchiveRunContext,
+  { ctx }: Pick<AofArchiveRunContext, "ctx">,
   chain: ArchiveChain,
   since: number,
   hasReconnected = false,
@@ -146,7 +149,7 @@ async function appendSegment(
     );
   if (scanner.completeBytes === 0) return chain;
   const end = start + scanner.completeBytes;
-  const number = String(chain.segments.length + 1).padStart(6, "0");
+  const number = String(countSegments(chain) + 1).padStart(6, "0");
   const open = () => data.read(chain.node, path, start, end);
   // During a partition, another host may extend the chain too. It must not replace a file that this manifest lists.
   const name = `${chain.id}.${number}${getLocalHostIdSuffix(ctx.topology)}.aof`;
@@ -168,7 +171,15 @@ async function appendSegment(
     ? { firstTime: second, lastTime: second, startsWithTime: true }
     : scanner;
   const segment: ChainSegment = { file, aof, start, end, bytes, sha256, firstTime, lastTime, startsWithTime };
-  return { ...chain, segments: [...chain.segments, segment] };
+  const paged = pageSegments(chain);
+  if (paged === null) return { ...chain, segments: [...chain.segments, segment] };
+  // The name is a digest of the page, so an existing file of that name has the same content.
+  await job.store.create(paged.file, Readable.from([Buffer.from(paged.text)]), {
+    cluster: getArchiveUploadOwner(chain),
+    signal,
+    mayReplace: true,
+  });
+  return { ...paged.chain, segments: [segment] };
 }
 
 /**
@@ -190,7 +201,8 @@ async function storeChainFile(
       await encodeBackupStream(pipeWithCleanup(await open(), plain), packing),
       packed,
     );
-    if (await store.create(file, content, { cluster: getArchiveUploadOwner(chain), signal, reservedBytes }))
+    const options = { cluster: getArchiveUploadOwner(chain), signal, reservedBytes, mayReplace: true };
+    if (await store.create(file, content, options))
       return { file, bytes: packed.bytes, sha256: packed.sha256(), plainBytes: plain.bytes };
     content.destroy();
     await store.delete(file);
@@ -281,7 +293,7 @@ export async function createAofChainFromBase(
     const from = Math.max(notBefore, (await readBaseCreationTime(job, rdb)) ?? observedAt);
     const id = await findFreeChainId(job, from);
     const head = {
-      schema: 1,
+      schema: CHAIN_SCHEMA_VERSION,
       id,
       cluster,
       origin,

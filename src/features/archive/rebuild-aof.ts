@@ -1,5 +1,5 @@
 import { createReadStream } from "node:fs";
-import { mkdir, rm, stat, truncate, writeFile } from "node:fs/promises";
+import { mkdir, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { VedetteError } from "../../base/errors.ts";
@@ -7,16 +7,27 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-stream.ts";
 import { decodeBackupStream, parseEncodingSuffix } from "../backup/encoding/backup-encoding.ts";
-import type { BackupStore } from "../backup/store/backup-store.ts";
+import { isStoreError, type BackupStore } from "../backup/store/backup-store.ts";
+import { DamagedBackupError } from "../backup/verification/fetch-rdb.ts";
+import { listChainFiles, mapChainFiles, readChainIndex } from "./chain-store.ts";
+import { compareChecksum, createIncompleteListingError } from "./check-chain.ts";
+import {
+  describeDamage,
+  findFirstSizeProblem,
+  findLastIntactTime,
+  toChainDamage,
+  type FileProblem,
+} from "./damage-decision.ts";
 import type { Context } from "../../engine/context.ts";
 import { assertLocalFreeSpace } from "../backup/free-space.ts";
 import { findAofOffsetAfterTime } from "../../redis/aof-format.ts";
 import { findFlush, FLUSH_SEARCH_MS, type FlushSearch } from "./flush-search.ts";
 import {
   formatArchiveTime,
-  getAofChainBytes,
+  getLastArchivedCommandTime,
   selectSegmentsUpTo,
   type ArchiveChain,
+  type ChainDamage,
   type StoredAofChainFile,
 } from "./archive-chain.ts";
 
@@ -42,38 +53,55 @@ const INCREMENT_FILE_NAME = "appendonly.aof.1.incr.aof";
  * Builds an AOF directory from a chain and returns its path.
  *
  * @param time the recovery target (Unix time in ms); all commands of that second are included
+ * @throws {DamagedBackupError} if a file that this time needs is missing or altered
  */
 export async function rebuildAofDirectory(
   request: BackupDownloadOptions,
   chain: ArchiveChain,
   time: number,
 ): Promise<string> {
-  const { dir, action, onBytes } = request;
+  const { store, dir, action, onBytes } = request;
   const aofDir = join(dir, AOF_DIR_NAME);
   await rm(aofDir, { recursive: true, force: true }); // left by an earlier attempt with a damaged chain
   await mkdir(aofDir, { mode: 0o700 });
-  const segments = selectSegmentsUpTo(
-    chain,
-    time + (request.beforeFlushOf === undefined ? 0 : FLUSH_SEARCH_MS),
-  );
-  const total = getAofChainBytes({ ...chain, segments });
-  let downloadedBytes = 0;
-  const download = async (part: StoredAofChainFile, to: string) => {
-    await appendChainFile(request, part, join(aofDir, to), (bytes) =>
-      onBytes(downloadedBytes + bytes, total),
-    );
-    downloadedBytes += part.bytes;
-  };
-  const plainBytes = segments.reduce((sum, { start, end }) => sum + end - start, chain.base.plainBytes);
-  await assertLocalFreeSpace(aofDir, plainBytes, action);
-  await download(chain.base, BASE_FILE_NAME);
+  const listing = await listChainFiles(store, chain.id);
+  const index = await readChainIndex(store, chain, listing);
+  const fail = (problem: FileProblem) =>
+    createDamageError(request, chain, toChainDamage(chain, index, problem));
+  const lastTime = time + (request.beforeFlushOf === undefined ? 0 : FLUSH_SEARCH_MS);
+  const segments = selectSegmentsUpTo(index.segments, lastTime);
+  // A listing shows most damage before a large base is downloaded.
+  const problem = findFirstSizeProblem([chain.base, ...segments], listing);
+  if (problem !== null) throw await fail(problem);
+  if (index.lostPage !== null && getLastArchivedCommandTime(index) <= lastTime)
+    throw await fail(index.lostPage);
   const increment = join(aofDir, INCREMENT_FILE_NAME);
-  await writeFile(increment, "", { mode: 0o600 });
-  let lastSegmentStart = 0;
+  const parts: ChainPart[] = [{ ...chain.base, path: join(aofDir, BASE_FILE_NAME), offset: 0 }];
+  let commandBytes = 0;
   for (const segment of segments) {
-    lastSegmentStart = (await stat(increment)).size;
-    await download({ ...segment, plainBytes: segment.end - segment.start }, INCREMENT_FILE_NAME);
+    parts.push({
+      ...segment,
+      plainBytes: segment.end - segment.start,
+      path: increment,
+      offset: commandBytes,
+    });
+    commandBytes += segment.end - segment.start;
   }
+  await assertLocalFreeSpace(aofDir, chain.base.plainBytes + commandBytes, action);
+  for (const name of [BASE_FILE_NAME, INCREMENT_FILE_NAME])
+    await writeFile(join(aofDir, name), "", { mode: 0o600 });
+  const total = parts.reduce((sum, { bytes }) => sum + bytes, 0);
+  let downloadedBytes = 0;
+  await mapChainFiles(parts, request.signal, async (part) => {
+    let counted = 0;
+    const found = await downloadChainFile(request, part, (bytes) => {
+      downloadedBytes += bytes - counted;
+      counted = bytes;
+      onBytes(downloadedBytes, total);
+    });
+    if (found !== null) throw await fail(found);
+  });
+  const lastSegmentStart = parts.at(-1)?.offset ?? 0;
   if (request.beforeFlushOf === undefined) await truncateAfter(request, increment, lastSegmentStart, time);
   else await truncateBeforeFlush(request, increment, time, request.beforeFlushOf);
   const manifest = join(aofDir, "appendonly.aof.manifest");
@@ -124,28 +152,52 @@ async function truncateBeforeFlush(
   return truncateAfter(request, file, 0, time);
 }
 
-async function appendChainFile(
+/** A stored file, and where its content goes. */
+type ChainPart = StoredAofChainFile & { path: string; offset: number };
+
+/** Writes the content of a stored file to its place. Returns the problem if the file is damaged, and throws on any other failure. */
+async function downloadChainFile(
   { store, identities, action, signal }: BackupDownloadOptions,
-  { file, bytes, sha256, plainBytes }: StoredAofChainFile,
-  to: string,
+  part: ChainPart,
   onBytes: (bytes: number) => void,
-): Promise<void> {
-  const stored = new ChecksumStream(onBytes, bytes);
-  const next = advise`choose a time before this file was archived, or run ${vedette`restore latest`} to restore the newest verified backup`;
+): Promise<FileProblem | null> {
+  const { file, bytes, sha256, plainBytes } = part;
+  const [stored, plain] = [new ChecksumStream(onBytes, bytes), new ChecksumStream(() => {}, plainBytes)];
   try {
     const source = pipeWithCleanup(await store.open(file), stored);
     // An encrypted chain without `recipientsSha256` can end with unencrypted files.
-    const plain = await decodeBackupStream(source, parseEncodingSuffix(file), identities);
-    const bounded = pipeWithCleanup(plain, new ChecksumStream(() => {}, plainBytes));
-    await writeStreamToFile(bounded, to, { flags: "a", signal });
+    const decoded = await decodeBackupStream(source, parseEncodingSuffix(file), identities);
+    await writeStreamToFile(pipeWithCleanup(decoded, plain), part.path, {
+      flags: "r+",
+      start: part.offset,
+      signal,
+    });
   } catch (cause) {
     signal.throwIfAborted();
+    stored.destroy();
+    if (isStoreError(cause)) throw cause;
+    // Altered bytes and a wrong key can fail alike, so the checksum decides.
+    const problem = await compareChecksum(store, part, signal);
+    if (problem !== null) return problem;
     if (cause instanceof VedetteError) throw cause;
-    throw new VedetteError(`${action}: reading ${file} from ${store.location}`, { cause, next });
+    throw new VedetteError(`${action}: reading ${file} from ${store.location}`, { cause });
   }
-  if (stored.bytes === bytes && stored.sha256() === sha256) return;
-  throw new VedetteError(
-    `${action}: ${file} in ${store.location} does not match the size or checksum in its manifest`,
-    { next },
-  );
+  return stored.sha256() === sha256 && plain.bytes === plainBytes ? null : { file, problem: "checksum" };
+}
+
+async function createDamageError(
+  { store, action }: BackupDownloadOptions,
+  chain: ArchiveChain,
+  damage: ChainDamage,
+): Promise<VedetteError> {
+  if (damage.problem === "missing" && (await store.isListingComplete?.()) === false)
+    return createIncompleteListingError(action, store, damage.file);
+  const time = findLastIntactTime(chain, damage);
+  const others = advise`${vedette`backup list`} shows the other times and backups`;
+  return new DamagedBackupError(`${action}: in ${store.location}, ${describeDamage(chain, damage)}`, {
+    next:
+      time === null
+        ? advise`put the file back if you have a copy; ${others}`
+        : advise`put the file back if you have a copy, or repeat the command with --to-time ${formatArchiveTime(time)}; ${others}`,
+  });
 }

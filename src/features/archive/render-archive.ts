@@ -5,7 +5,8 @@ import { getAofChainBytes, formatWindow, type ArchiveChain } from "./archive-cha
 import { formatLabeledWindow, listLabeledWindows } from "./archive-origins.ts";
 import type { BackupOwnerIdentity } from "../backup/catalog/backup-ownership.ts";
 import type { ArchiveSummary } from "./archive-summary.ts";
-import { DAY_MS, formatBytes, formatDuration } from "../../base/units.ts";
+import type { ArchiveCheck } from "./check-archive.ts";
+import { DAY_MS, formatBytes, formatDuration, pluralize } from "../../base/units.ts";
 
 /**
  * Renders the result of `vedette backup archive`: the bytes added and the time range of the active chain.
@@ -20,7 +21,7 @@ export function renderAofArchiveResult({
   return [
     `archive ${chain} from ${node}: ${formatBytes(addedBytes)} added, ${formatBytes(bytes)} in total`,
     spans.length === 0
-      ? `this chain cannot restore any time yet, because ${node} was behind its master`
+      ? `this chain has no complete second yet, because it has just started or ${node} was behind its master`
       : `this chain covers ${spans.map(formatWindow).join(" and ")}`,
     `${formatAdvice(vedette`backup list`)} shows all times that ${formatAdvice(vedette`restore --to-time TIME`)} can restore`,
   ].join("\n");
@@ -46,18 +47,18 @@ export function renderRestorableTimeRanges(
 }
 
 /** Renders the lines that follow the cluster's own time ranges in `vedette backup list`. */
-export function renderArchiveSummary({
-  retentionMs,
-  restorableMs,
-  gapMs,
-  bytesPerDay,
-}: ArchiveSummary): string {
+export function renderArchiveSummary(
+  { retentionMs, restorableMs, gapMs, bytesPerDay }: ArchiveSummary,
+  isDamaged = false,
+): string {
   // Round down, so that 100% means everything.
   const formatShare = (ms: number, totalMs: number) =>
     1000 * ms < totalMs ? "less than 0.1%" : `${Math.floor((1000 * ms) / totalMs) / 10}%`;
   const gaps =
     gapMs === 0
-      ? "without a gap"
+      ? isDamaged
+        ? "with damage"
+        : "without a gap"
       : `gaps take ${Math.ceil(gapMs / 1000)} s, and ${formatShare(restorableMs, restorableMs + gapMs)} of the archived time can be restored`;
   const lines = [
     `restorable: ${formatShare(restorableMs, retentionMs)} of the retention period of ${formatDuration(retentionMs)}${gapMs === 0 ? "," : ";"} ${gaps}`,
@@ -65,6 +66,20 @@ export function renderArchiveSummary({
   if (bytesPerDay !== null)
     lines.push(
       `growth: about ${formatBytes(bytesPerDay)} per day, or ${formatBytes((bytesPerDay * retentionMs) / DAY_MS)} in the retention period`,
+    );
+  return lines.map((line) => `\n${line}`).join("");
+}
+
+/** Renders the damage that a check has found, and what it has left out. Each line starts with a line break. */
+export function renderArchiveCheck({ damage, unchecked }: ArchiveCheck): string {
+  const skippedCount = unchecked.filter(({ reason }) => reason === null).length;
+  const lines = [
+    ...damage.map(({ message }) => `damaged: ${message}`),
+    ...unchecked.flatMap(({ chain, reason }) => (reason === null ? [] : `not checked: ${chain}: ${reason}`)),
+  ];
+  if (skippedCount > 0)
+    lines.push(
+      `not checked now: the oldest ${pluralize(skippedCount, "chain")}; ${formatAdvice(vedette`backup verify --all`)} checks all`,
     );
   return lines.map((line) => `\n${line}`).join("");
 }

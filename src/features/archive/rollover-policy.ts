@@ -1,5 +1,5 @@
 import type { AofStatus } from "./aof-status.ts";
-import { MAX_AOF_CHAIN_DURATION_MS, type ArchiveChain } from "./archive-chain.ts";
+import { getCommandBytes, MAX_AOF_CHAIN_DURATION_MS, type ArchiveChain } from "./archive-chain.ts";
 
 /**
  * A chain ends once its commands are this many times the size of the node's AOF. A new chain starts with a copy of that AOF,
@@ -19,12 +19,12 @@ export type Rollover = { action: "continue" | "rewrite" } | { action: "start-cha
  * @param now Unix time in ms
  */
 export function decideRollover(
-  { from, base, segments }: Pick<ArchiveChain, "from" | "base" | "segments">,
+  { from, base, ...index }: Pick<ArchiveChain, "from" | "base" | "paged" | "segments">,
   aof: Pick<AofStatus, "base" | "bytes">,
   now: number,
 ): Rollover {
   const isRewritten = aof.base.name !== base.aof;
-  const commandBytes = segments.reduce((sum, { start, end }) => sum + end - start, 0);
+  const commandBytes = getCommandBytes(index);
   if (isRewritten && commandBytes >= Math.max(MIN_ROLLOVER_BYTES, MAX_COMMANDS_PER_AOF_BYTE * aof.bytes))
     return { action: "start-chain", reason: "the previous chain is large" };
   const dueAt = from + MAX_AOF_CHAIN_DURATION_MS;

@@ -17,7 +17,7 @@ import {
   type AofLocation,
   type AofStatus,
 } from "./aof-status.ts";
-import { listRecoveryWindows, type ArchiveChain } from "./archive-chain.ts";
+import { getArchiveEnd, type ArchiveChain } from "./archive-chain.ts";
 import { getArchiveUploadOwner, readAofChainCatalog } from "./chain-store.ts";
 import {
   createAofChainFromBase,
@@ -160,7 +160,7 @@ async function readArchiveEnd({ ctx, store, origin }: AofArchiveRunContext): Pro
   const chains = own.filter(
     (chain) => chain.origin?.id === origin?.id && !isFutureTimestamp(chain.until, ctx.clock.now()),
   );
-  return listRecoveryWindows(chains).at(-1)?.until ?? null;
+  return getArchiveEnd(chains);
 }
 
 async function storeChain(

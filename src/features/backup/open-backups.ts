@@ -31,8 +31,13 @@ export async function openLowPriorityBackupContext(
 ): Promise<BackupRepository & { ctx: Context }> {
   io.lowerPriority();
   const opened = await openBackupContext(io, options);
-  const ctx = await withRunningAddresses(opened.ctx);
+  return { ...opened, ctx: await toLowPriorityContext(opened.ctx) };
+}
+
+/** Returns the context of `openLowPriorityBackupContext`. */
+export async function toLowPriorityContext(configured: ManagedClusterContext): Promise<Context> {
+  const ctx = await withRunningAddresses(configured);
   // Of the users that the nodes run with, only Vedette's own is known.
   const getAccess = ctx.unapplied === undefined ? ctx.getAccess : () => ctx.access;
-  return { ...opened, ctx: { ...ctx, getAccess, isLowPriority: true } };
+  return { ...ctx, getAccess, isLowPriority: true };
 }

@@ -11,7 +11,13 @@ import { printJson } from "../../terminal/io.ts";
 import { openSourceBackups } from "../restore/open-source-backups.ts";
 import { ALL_PREFIXES } from "../archive/source-cluster.ts";
 import { summarizeArchive } from "../archive/archive-summary.ts";
-import { renderArchiveSummary, renderRestorableTimeRanges } from "../archive/render-archive.ts";
+import { toArchiveCheckJson } from "../archive/check-archive.ts";
+import { checkArchiveForCommand, MAX_LISTED_SEGMENTS, readHiddenChains } from "./read-archive.ts";
+import {
+  renderArchiveCheck,
+  renderArchiveSummary,
+  renderRestorableTimeRanges,
+} from "../archive/render-archive.ts";
 import { renderBackupTable, renderForeignBackupsSection } from "../backup/render-backups.ts";
 import { readSafetyCopyCatalog } from "../backup/safety-copies/copy-catalog.ts";
 import { renderSafetyCopiesSection } from "../backup/safety-copies/render-copies.ts";
@@ -35,12 +41,27 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   const { backups, others, unreadable, orphanedFiles, hidden } = await readBackupCatalog(store, owner);
   const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
   const hiddenBackups = backups.filter(({ id }) => hidden.has(id));
-  const { own, ...archiveCatalog } = await readAofChainCatalog(store, owner);
-  const chains = own.filter(({ id }) => !archiveCatalog.hidden.has(id));
-  const hiddenChains = own.filter(({ id }) => archiveCatalog.hidden.has(id));
-  const otherChains = owner.source === undefined ? archiveCatalog.others : [];
+  // Nothing needs cleaning up, so a signal can end the process.
+  const { signal } = new AbortController();
+  const repository = { ctx, store: opened.store, owner };
+  const archiveCatalog = await readAofChainCatalog(opened.store, owner);
+  const listsOthers = owner.source === undefined;
+  const check = await checkArchiveForCommand(
+    repository,
+    { ...archiveCatalog, own: [...archiveCatalog.own, ...(listsOthers ? archiveCatalog.others : [])] },
+    { depth: "listing", maxSegments: MAX_LISTED_SEGMENTS, signal },
+  );
+  const chains = check.chains.filter(({ id }) => archiveCatalog.own.some((each) => each.id === id));
+  const hiddenCatalog =
+    store === opened.store
+      ? { own: [], others: [] }
+      : await readHiddenChains(store, repository, check.chains, signal);
+  const hiddenChains = hiddenCatalog.own;
+  const otherChains = listsOthers
+    ? [...check.chains.filter((chain) => !chains.includes(chain)), ...hiddenCatalog.others]
+    : [];
   const foreignBackups = groupBackupsByOriginCluster([
-    ...(owner.source === undefined ? others : []).map(getBackupOwnershipFields),
+    ...(listsOthers ? others : []).map(getBackupOwnershipFields),
     ...otherChains.map(keptOfChain),
   ]);
   // The supervisor and the console poll with --skip-hidden, and listing copies runs commands in each container.
@@ -52,6 +73,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
       ...toBackupListJson(visibleBackups, store.location),
       cluster: owner.cluster,
       archive: { ...toArchiveJson(owner, chains), ...summary },
+      ...toArchiveCheckJson(check),
       hidden: toBackupListJson(hiddenBackups, store.location).backups,
       hiddenArchive: toArchiveJson(owner, hiddenChains),
       others: toForeignBackupsJson(foreignBackups),
@@ -71,10 +93,16 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         hidden,
       ) +
         renderRestorableTimeRanges(owner, chains) +
-        (chains.length === 0 ? "" : renderArchiveSummary(summary)) +
+        (chains.length === 0
+          ? ""
+          : renderArchiveSummary(
+              summary,
+              chains.some(({ damage }) => damage !== undefined),
+            )) +
         renderRestorableTimeRanges(owner, hiddenChains, "behind delete markers") +
         renderForeignBackupsSection(foreignBackups, now) +
         renderRestorableTimeRanges(owner, otherChains, "in the archives of other clusters") +
+        renderArchiveCheck(check) +
         (safetyCopies === null ? "" : renderSafetyCopiesSection(safetyCopies, now, io.colors)),
     );
     if (hiddenBackups.length > 0)

@@ -29,10 +29,17 @@ import { renderSafetyCopyTable } from "../backup/safety-copies/render-copies.ts"
 import type { VerifiedCopy } from "../backup/safety-copies/copy-state.ts";
 import { toReadOnlyStore } from "../archive/source-cluster.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
+import { readAofChainCatalog } from "../archive/chain-store.ts";
+import { renderArchiveCheck } from "../archive/render-archive.ts";
+import { toArchiveCheckJson } from "../archive/check-archive.ts";
+import { checkArchiveForCommand, MAX_LISTED_SEGMENTS } from "./read-archive.ts";
 import { verifySafetyCopy } from "./verify-copy.ts";
 import { verifyBackups } from "../backup/verify-backups.ts";
 
-/** Implements `vedette backup verify`. Returns 1 if any backup or safety copy fails verification or is unreadable. */
+/**
+ * Implements `vedette backup verify`. Returns 1 if any backup or safety copy fails verification or is unreadable, and with `--all`
+ * also unless the archive is intact.
+ */
 export async function runBackupVerifyCommand({ io, args, options }: Invocation): Promise<number> {
   if (args.length === 0 && options.all !== true)
     throw new UsageError("verifying backups: no backup was specified", {
@@ -59,7 +66,16 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   const verified = await verifyBackups(ctx, request, signal);
   const copies: VerifiedCopy[] = [];
   for (const copy of namedCopies) copies.push(await verifySafetyCopy(ctx, { store, owner }, copy, signal));
-  const unreadable = catalog?.unreadable ?? [];
+  const chains = await readAofChainCatalog(store, owner);
+  const check = await checkArchiveForCommand(
+    { ctx, store, owner },
+    { ...chains, own: [...selectRestoreCandidates(owner, chains.own, chains.others)] },
+    catalog === null
+      ? { depth: "listing", maxSegments: MAX_LISTED_SEGMENTS, signal }
+      : { depth: "content", signal },
+  );
+  const unreadable = catalog === null ? [] : [...catalog.unreadable, ...chains.unreadable];
+  const isArchiveOk = catalog === null || check.damage.length + check.unchecked.length === 0;
   const hasBackupTable = copies.length === 0 || verified.length + unreadable.length > 0;
   const tables = [
     hasBackupTable && renderBackupTable(verified, store.location, ctx.clock.now(), io.colors, unreadable),
@@ -72,11 +88,16 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
       cluster: owner.cluster,
       unreadable,
       safetyCopies,
+      ...toArchiveCheckJson(check),
     });
-  else io.out(tables.filter(Boolean).join("\n\n"));
+  else {
+    const hasReadArchive = catalog !== null && isArchiveOk && check.chains.length > 0;
+    const archive = hasReadArchive ? "\narchive: every file matches its checksum" : renderArchiveCheck(check);
+    io.out(tables.filter(Boolean).join("\n\n") + archive);
+  }
   const isOk =
     verified.every(hasPassedVerification) && safetyCopies.every(({ state }) => state === "verified");
-  return isOk && unreadable.length === 0 ? 0 : 1;
+  return isOk && isArchiveOk && unreadable.length === 0 ? 0 : 1;
 }
 
 /** Returns a view of the store that saves a verification result only in the manifests that the cluster owns. */

@@ -8,18 +8,14 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getStatsInfo } from "../../redis/info.ts";
 import { parseTimestamp } from "../../terminal/time-options.ts";
-import {
-  findAofChainsCoveringTime,
-  listAofChainFiles,
-  formatWindow,
-  type ArchiveChain,
-} from "../archive/archive-chain.ts";
+import { hasWholeSecond, withoutDamage, formatWindow, type ArchiveChain } from "../archive/archive-chain.ts";
 import {
   adviseOnArchiveTime,
   findOverlappingImportWarning,
   selectChainsForTime,
 } from "../archive/archive-origins.ts";
-import { readAofChainCatalog } from "../archive/chain-store.ts";
+import { listChainFiles, readAofChainCatalog, type AofChainCatalog } from "../archive/chain-store.ts";
+import { matchesListing } from "../archive/damage-decision.ts";
 import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
 import { includeHiddenBackup } from "../backup/catalog/backup-catalog.ts";
 import { formatOriginName, selectRestoreCandidates } from "../backup/catalog/backup-ownership.ts";
@@ -28,7 +24,7 @@ import { STREAM_CHUNK_BYTES, ChecksumStream, pipeWithCleanup } from "../backup/e
 import { getUsableLocalBytes } from "../backup/free-space.ts";
 import { isSafetyCopyId } from "../backup/safety-copies/copy-catalog.ts";
 import { DamagedCopyError, fetchSafetyCopy } from "./fetch-copy.ts";
-import { tryIncludeHiddenBackups, type BackupStore } from "../backup/store/backup-store.ts";
+import { isStoreOutage, tryIncludeHiddenBackups, type BackupStore } from "../backup/store/backup-store.ts";
 import { fetchRdb } from "../backup/verification/fetch-rdb.ts";
 import { DataLoadRejectedError, withScratchServer } from "../backup/verification/scratch-server.ts";
 import {
@@ -93,10 +89,11 @@ async function fetchFromSafetyCopy(request: RestoreSourceRequest): Promise<Fetch
 /** Rebuilds the cluster's data at a point in time (Unix ms) from the AOF archive. */
 async function fetchFromArchive(request: RestoreSourceRequest, time: number): Promise<FetchedRdb> {
   const { owner, action } = request;
-  const store = await includeHiddenChains(request, time);
-  const catalog = await readAofChainCatalog(store, owner);
+  const { store, catalog } = await readChainsForTime(request, time);
   const chains = selectRestoreCandidates(owner, catalog.own, catalog.others);
-  const covering = selectChainsForTime(owner, chains, time);
+  // A chain with recorded damage comes last. Its failure names the file, unless the file is back.
+  const intact = selectChainsForTime(owner, chains, time);
+  const covering = intact.length > 0 ? intact : selectChainsForTime(owner, chains.map(withoutDamage), time);
   const next = adviseOnArchiveTime(owner, { restorable: chains, others: catalog.others }, time);
   // The time range and the owner of such a chain are unknown.
   const inNewerFormat = catalog.unreadable.find(({ isNewerFormat }) => isNewerFormat);
@@ -131,21 +128,22 @@ async function fetchFromArchive(request: RestoreSourceRequest, time: number): Pr
   };
 }
 
-/**
- * Returns a store that includes hidden archive files, but only if the visible files do not cover `time`.
- * Listing them is expensive, because an archive can have millions of object versions.
- */
-async function includeHiddenChains(
+/** Reads the chains. Includes the files behind delete markers only if it must, because that needs more permissions. */
+async function readChainsForTime(
   { ctx, store, owner }: RestoreSourceRequest,
   time: number,
-): Promise<BackupStore> {
-  if (store.includeHidden === undefined) return store;
-  const { own, others } = await readAofChainCatalog(store, owner);
-  const visible = new Set((await store.list()).map(({ name }) => name));
-  const isComplete = (chain: ArchiveChain) => listAofChainFiles(chain).every((file) => visible.has(file));
-  if (findAofChainsCoveringTime(selectRestoreCandidates(owner, own, others), time).some(isComplete))
-    return store;
-  return tryIncludeHiddenBackups(store, ["chain-"], ctx.report);
+): Promise<{ store: BackupStore; catalog: AofChainCatalog }> {
+  const catalog = await readAofChainCatalog(store, owner);
+  if (store.includeHidden === undefined) return { store, catalog };
+  const [best] = selectChainsForTime(
+    owner,
+    selectRestoreCandidates(owner, catalog.own, catalog.others),
+    time,
+  );
+  if (best !== undefined && matchesListing(best, await listChainFiles(store, best.id)))
+    return { store, catalog };
+  const view = await tryIncludeHiddenBackups(store, ["chain-"], ctx.report);
+  return { store: view, catalog: await readAofChainCatalog(view, owner) };
 }
 
 /**
@@ -168,9 +166,16 @@ async function rebuildFromFirstUsableChain(
         { level: "warn" },
       );
     try {
-      return await rebuildAofDirectory(request, chain, time);
+      const path = await rebuildAofDirectory(request, chain, time);
+      if (!hasWholeSecond(chain, time))
+        ctx.report(
+          "this chain ends within the requested second, so the data may lack the rest of that second",
+        );
+      return path;
     } catch (error) {
       signal.throwIfAborted();
+      // Another chain may have less of that second, and a store's error says nothing about this one.
+      if (isStoreOutage(error)) throw error;
       firstError ??= error;
       if (chain !== chains.at(-1))
         ctx.report(`${describeError(error)}; trying another archive chain that covers the requested time`);

@@ -33,7 +33,15 @@ describe("selectArchiveEnd", () => {
   it("returns the end of the last range, next to a running cluster with another name", () => {
     const own = [replacement, createChain("new", 10, 20)];
     expect(select(started, own, [createChain("x", 0, 59, "blog")]).name).toBe("shop-new");
-    expect(select(started, own, []).until).toBeGreaterThanOrEqual(49_000);
+    expect(select(started, own, []).until).toBe(50_000);
+  });
+
+  it("does not return an older time because of damage, or a second in which the node was behind", () => {
+    const damage = { file: "new.000002.aof", problem: "missing" as const, from: 47_000 };
+    expect(select(started, [{ ...replacement, damage }], []).until).toBe(50_000);
+    expect(select(started, [{ ...replacement, delays: [{ from: 48_500, until: null }] }], []).until).toBe(
+      47_000,
+    );
   });
 
   it("selects the only cluster with its name for a cluster that has never started", () => {

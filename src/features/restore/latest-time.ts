@@ -2,7 +2,13 @@ import { createRefusalError } from "../../base/errors.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { formatArchiveTime, type ArchiveChain } from "../archive/archive-chain.ts";
+import { checkManifest, listIdsWithoutManifest } from "../archive/check-archive.ts";
+import {
+  findLastRestorableSecond,
+  formatArchiveTime,
+  withoutDamage,
+  type ArchiveChain,
+} from "../archive/archive-chain.ts";
 import { formatLabeledWindow, listLabeledWindows } from "../archive/archive-origins.ts";
 import { readAofChainCatalog, type AofChainCatalog } from "../archive/chain-store.ts";
 import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
@@ -27,35 +33,38 @@ export async function readArchiveEnd(
   // A delete marker on the newest chain must not make an older time the latest.
   const store = await tryIncludeHiddenBackups(visible, ["chain-"], report);
   const catalog = await readAofChainCatalog(store, owner);
-  const { name, until } = selectArchiveEnd(owner, catalog, `${action} from ${store.location}`);
+  const { name, until, newest } = selectArchiveEnd(owner, catalog, `${action} from ${store.location}`);
+  for (const id of listIdsWithoutManifest(catalog, newest.origin).filter((each) => each > newest.id))
+    for (const { message } of await checkManifest(store, id))
+      throw createRefusalError(
+        `${action}: the newest chain in ${store.location} is damaged: ${message}`,
+        advise`put the file back if you have a copy, or repeat the command with --to-time ${formatArchiveTime(until)}`,
+      );
   report(`the archive of ${name} ends at ${formatArchiveTime(until)} (${formatAge(owner.now - until)})`);
-  const newestId = [...catalog.own, ...catalog.others].reduce((max, { id }) => (id > max ? id : max), "");
-  const orphan = (await visible.listStems("chain-")).find((id) => id > newestId);
-  // This is no refusal, because a chain that is being started has no manifest either.
-  if (orphan !== undefined)
-    report(`warning: ${orphan} has files but no manifest; it may hold later writes`, { level: "warn" });
-  return Math.floor(until / 1000) * 1000;
+  return until;
 }
 
-/** Returns the last time range of the archive. Throws instead of choosing between clusters, or skipping a chain. */
+/** Returns the last second of the archive, and its newest chain. Throws instead of choosing between clusters, or skipping a chain. */
 export function selectArchiveEnd(
   owner: BackupOwnerIdentity,
   { own, others, unreadable }: Pick<AofChainCatalog, "own" | "others" | "unreadable">,
   action: string,
-): { name: string; until: number } {
+): { name: string; until: number; newest: ArchiveChain } {
   const candidates = selectRestoreCandidates(owner, own, others);
-  const chains = [...candidates, ...listPossiblePredecessors(owner, candidates, others)];
+  // Damage must fail the restore, which then names the file, instead of making an older time the latest.
+  const chains = [...candidates, ...listPossiblePredecessors(owner, candidates, others)].map(withoutDamage);
   const lastWindows = [
     ...new Map(listLabeledWindows(owner, chains).map((each) => [each.name, each])).values(),
   ];
-  const [last] = lastWindows;
+  const until = findLastRestorableSecond(chains);
+  const newest = chains.toSorted((a, b) => a.until - b.until).at(-1);
   const [skipped] = unreadable;
   if (skipped !== undefined)
     throw createRefusalError(
       `${action}: the end of the archive is unknown, because a chain cannot be read: ${skipped.reason}`,
       advise`${skipped.isNewerFormat ? "upgrade Vedette" : "repair that file"}, or pass a time from ${vedette`backup list`} to --to-time`,
     );
-  if (last === undefined)
+  if (until === null || newest === undefined)
     throw createRefusalError(
       `${action}: ${formatOriginName(owner.source ?? owner)} has archived no time that can be restored`,
       advise`choose a backup from ${vedette`backup list`}`,
@@ -65,12 +74,12 @@ export function selectArchiveEnd(
       `${action}: it is unclear which cluster's archive is meant`,
       `add --from-cluster with the name of one: ${lastWindows.map(formatLabeledWindow).join(", or ")}`,
     );
-  if (isFutureTimestamp(last.until, owner.now))
+  if (isFutureTimestamp(until, owner.now))
     throw createRefusalError(
-      `${action}: the archive ends in the future, at ${formatArchiveTime(last.until)}`,
+      `${action}: the archive ends in the future, at ${formatArchiveTime(until)}`,
       advise`check this host's clock, or pass a time from ${vedette`backup list`} to --to-time`,
     );
-  return last;
+  return { name: formatOriginName(newest), until, newest };
 }
 
 /** Returns the chains of the clusters that this one may replace: those with its name, or that ended before it began. */

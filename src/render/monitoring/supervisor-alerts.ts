@@ -29,7 +29,7 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
   },
   VedetteBackupFailed: {
     expr: () =>
-      'max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0',
+      'max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|ARCHIVE_DAMAGED|DRILL_FAILED"}) > 0',
     summary:
       "{{ $labels.cluster }}: a backup, pruning, archiving or a restore test is failing, or the newest backup is missing",
     description:

@@ -7,11 +7,7 @@ import { systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { waitForCompleteAof } from "../../../src/engine/actions/persist-before-stop.ts";
 import { archiveAof } from "../../../src/features/archive/archive-aof.ts";
-import {
-  listAofChainFiles,
-  listRecoveryWindows,
-  type ArchiveChain,
-} from "../../../src/features/archive/archive-chain.ts";
+import { listRecoveryWindows, type ArchiveChain } from "../../../src/features/archive/archive-chain.ts";
 import { DAY_MS } from "../../../src/base/units.ts";
 import { readAofChainCatalog, writeAofChainManifest } from "../../../src/features/archive/chain-store.ts";
 import { StoreFullError } from "../../../src/features/backup/store/store-space.ts";
@@ -401,7 +397,11 @@ describe("AOF archive", () => {
     );
     await expect(runArchiver()).rejects.toThrow("no room");
     const chains = await listChains();
-    expect(readdirSync(store.location).toSorted()).toEqual(chains.flatMap(listAofChainFiles).toSorted());
+    const files = chains.flatMap(({ id, base, segments }) => [
+      `${id}.json`,
+      ...[base, ...segments].map(({ file }) => file),
+    ]);
+    expect(readdirSync(store.location).toSorted()).toEqual(files.toSorted());
     expect([chains.length, listRecoveryWindows(chains)]).toEqual([2, listRecoveryWindows(before)]);
   });
 

@@ -1,0 +1,149 @@
+import {
+  appendFileSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, join } from "node:path";
+import { describe, expect, it, vi } from "vitest";
+import { ArchiveFixture, CHAIN_START } from "../../../test/support/archive-fixture.ts";
+import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
+import { StoreAccessError } from "../backup/store/backup-store.ts";
+import { DamagedBackupError } from "../backup/verification/fetch-rdb.ts";
+import { formatArchiveTime, listRecoveryWindows } from "./archive-chain.ts";
+import { readAofChainCatalog, readAofChainManifest } from "./chain-store.ts";
+import { checkArchive, recordArchiveDamage, type ArchiveCheckOptions } from "./check-archive.ts";
+
+const signal = new AbortController().signal;
+
+async function createArchive(runs = 24) {
+  const archive = new ArchiveFixture();
+  await archive.extend(runs);
+  return archive;
+}
+
+async function check(archive: ArchiveFixture, options: Partial<ArchiveCheckOptions> = {}) {
+  const { ctx, store, owner } = archive;
+  const catalog = await readAofChainCatalog(store, owner);
+  const result = await checkArchive({ store, owner }, catalog, { depth: "listing", signal, ...options });
+  const clock = { ...ctx.clock, now: () => archive.chain.until };
+  await recordArchiveDamage({ ctx: { ...ctx, clock }, store, owner }, catalog.own, result, signal);
+  return result;
+}
+
+const listIncidents = async ({ ctx }: ArchiveFixture) =>
+  (await ctx.runtime.store.read(INCIDENTS_RECORD)) ?? [];
+
+function flipBit(path: string, modifiedAtMs = Date.now() + 60_000): void {
+  const bytes = readFileSync(path);
+  bytes[bytes.length >> 1]! ^= 1;
+  writeFileSync(path, bytes);
+  utimesSync(path, new Date(modifiedAtMs), new Date(modifiedAtMs));
+}
+
+const DAMAGE = {
+  deleted: (path: string) => rmSync(path),
+  truncated: (path: string) => truncateSync(path, 9),
+  emptied: (path: string) => truncateSync(path, 0),
+  extended: (path: string) => appendFileSync(path, "x"),
+  overwritten: (path: string) => flipBit(path),
+};
+
+describe.each(Object.entries(DAMAGE))("a segment that was %s", (_, damage) => {
+  it.each([7, 23])(
+    "ends the range, and a restore names it with the last time (number %i)",
+    async (number) => {
+      const archive = await createArchive();
+      const file = basename(archive.getSegmentPath(number));
+      damage(archive.getSegmentPath(number));
+      const last = (CHAIN_START + 2 * (number - 1) - 1) * 1000;
+      const result = await check(archive);
+      expect(result.damage).toMatchObject([{ file, restorableUntil: last }]);
+      expect(listRecoveryWindows(result.chains)).toEqual([{ from: CHAIN_START * 1000, until: last }]);
+      expect(await archive.rebuild(last)).toBe(archive.getCommandsUpTo(last));
+      const error: unknown = await archive.rebuild(last + 1_000).catch((each: unknown) => each);
+      expect(error).toBeInstanceOf(DamagedBackupError);
+      expect(String(error)).toMatch(new RegExp(`${file} .* after ${formatArchiveTime(last)}`));
+    },
+  );
+});
+
+it("reads neither pages nor segments of an intact chain", async () => {
+  const archive = await createArchive();
+  const [read, open] = [vi.spyOn(archive.store, "read"), vi.spyOn(archive.store, "open")];
+  expect(await check(archive)).toMatchObject({ damage: [], unchecked: [] });
+  expect([read.mock.calls.length, open.mock.calls.length]).toEqual([1, 0]);
+});
+
+it.each(["deleted", "truncated"] as const)(
+  "restores the segments before an index page that was %s",
+  async (kind) => {
+    const archive = await createArchive(65);
+    const { previous } = JSON.parse(readFileSync(join(archive.dir, archive.chain.paged!.lastPage), "utf8"));
+    DAMAGE[kind](join(archive.dir, previous));
+    const last = (CHAIN_START + 38) * 1000;
+    expect((await check(archive)).damage).toMatchObject([{ file: previous, restorableUntil: last }]);
+    expect(await archive.rebuild(last)).toBe(archive.getCommandsUpTo(last));
+    await expect(archive.rebuild(last + 1_000)).rejects.toThrow(previous);
+  },
+);
+
+it("restores no time from a chain whose base or manifest is gone or corrupted", async () => {
+  const archive = await createArchive(2);
+  const [base, manifest] = [archive.chain.base.file, `${archive.chain.id}.json`];
+  rmSync(join(archive.dir, base));
+  const { chains, damage } = await check(archive);
+  expect([listRecoveryWindows(chains), damage]).toMatchObject([[], [{ file: base, restorableUntil: null }]]);
+  for (const kind of ["truncated", "deleted"] as const) {
+    DAMAGE[kind](join(archive.dir, manifest));
+    expect((await check(archive)).damage).toMatchObject([{ file: manifest, restorableUntil: null }]);
+  }
+  expect(await listIncidents(archive)).toHaveLength(2);
+});
+
+it("does not take the base of a chain that is starting for damage", async () => {
+  expect((await check(new ArchiveFixture())).damage).toEqual([]);
+});
+
+it("remembers bit rot that only the content shows, once, until the file is put back", async () => {
+  const archive = await createArchive();
+  const path = archive.getSegmentPath(10);
+  const original = readFileSync(path);
+  flipBit(path, 0);
+  expect((await check(archive)).damage).toEqual([]);
+  for (const depth of ["content", "listing"] as const)
+    expect((await check(archive, { depth })).damage).toMatchObject([{ file: basename(path) }]);
+  expect(await listIncidents(archive)).toMatchObject([{ kind: "archive-damage" }]);
+  expect((await readAofChainManifest(archive.store, archive.chain.id))?.ended).toContain(basename(path));
+  writeFileSync(path, original);
+  expect((await check(archive)).damage).toEqual([]);
+  expect((await readAofChainManifest(archive.store, archive.chain.id))?.damage).toBeUndefined();
+});
+
+it("finds no damage and records nothing while the store fails, or a host does not reply", async () => {
+  const archive = await createArchive(3);
+  const before = readdirSync(archive.dir).map((name) => readFileSync(join(archive.dir, name), "hex"));
+  const open = vi.spyOn(archive.store, "open").mockRejectedValue(new StoreAccessError("503"));
+  await expect(check(archive, { depth: "content" })).rejects.toThrow("503");
+  await expect(archive.rebuild(CHAIN_START * 1000)).rejects.toBeInstanceOf(StoreAccessError);
+  open.mockRestore();
+  vi.spyOn(archive.store, "list").mockResolvedValue([]);
+  Object.assign(archive.store, { isListingComplete: async () => false });
+  expect(await check(archive)).toMatchObject({ damage: [], unchecked: [{ chain: archive.chain.id }] });
+  await expect(archive.rebuild(CHAIN_START * 1000)).rejects.toBeInstanceOf(StoreAccessError);
+  expect(await listIncidents(archive)).toEqual([]);
+  expect(readdirSync(archive.dir).map((name) => readFileSync(join(archive.dir, name), "hex"))).toEqual(
+    before,
+  );
+});
+
+it("records no incident for a chain that has left the retention period, and may be half deleted", async () => {
+  const archive = await createArchive(3);
+  rmSync(archive.getSegmentPath(3));
+  archive.chain = { ...archive.chain, until: archive.chain.until + 8 * 86_400_000 };
+  expect((await check(archive)).damage).toHaveLength(1);
+  expect(await listIncidents(archive)).toEqual([]);
+});
