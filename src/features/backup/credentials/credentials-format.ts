@@ -4,6 +4,7 @@ import { buffer } from "node:stream/consumers";
 import * as z from "zod";
 import { toSingleLine, tryOrNull, VedetteError } from "../../../base/errors.ts";
 import { validatePassword } from "../../../base/password-rules.ts";
+import { advise, setting } from "../../../base/remedy.ts";
 import { parseCertificates } from "../../../certificates/certificate-chain.ts";
 import { findValidityPeriodProblem, isSignedBy, type PemKeyPair } from "../../../certificates/pem.ts";
 import { BackupOrigin } from "../../../state/backup-origin.ts";
@@ -84,7 +85,13 @@ export async function decryptCredentials(
       stored,
       { file, compression: "none", encryption: "age" },
       identities,
-    );
+    ).catch((cause: unknown) => {
+      // The advice for a backup would be wrong, because this file follows each change of the recipients.
+      throw new VedetteError(`decrypting ${file}: no age identity matches, or the file is corrupted`, {
+        cause: cause instanceof Error ? cause.cause : cause,
+        next: advise`pass the private key for that cluster's last ${setting("backup.recipients")} with --identity`,
+      });
+    });
     // An error of `JSON.parse` would quote the text.
     return buffer(decoded)
       .then((text): unknown => JSON.parse(text.toString()))

@@ -112,9 +112,15 @@ it("accepts a plain name only if all clusters with that name have the same crede
   expect(await load("shop-cccccccc")).toBe("staging");
 });
 
-it("refuses a file whose encrypted content was altered", async () => {
+it("refuses a wrong key, and a file whose encrypted content was altered", async () => {
   const { store, openCluster, load } = setUp();
   await saveCredentialsWithBackup(openCluster("a", "lost"), store);
+  await expect(
+    loadSavedCredentials(store, "shop", [await generateIdentity()], Date.now()),
+  ).rejects.toMatchObject({
+    message: expect.stringContaining("no age identity matches"),
+    next: expect.stringContaining("last backup.recipients"),
+  });
   const file = JSON.parse((await store.read("credentials-a.json")) ?? "");
   const passwords = Buffer.from(file.passwords, "base64").subarray(0, -1).toString("base64");
   await store.replace("credentials-a.json", JSON.stringify({ ...file, passwords }));
