@@ -136,5 +136,25 @@ describe("backups in a bucket with versioning", () => {
     const view = await store.includeHidden?.("");
     const texts = await Promise.all(["a.json", "b.json", "c.json"].map(async (name) => view?.read(name)));
     expect(texts).toEqual([String(SWIFT_PAGE_SIZE + 1), "b", "c"]);
+    expect((await view?.list())?.map(({ name, isHidden }) => isHidden && name)).toEqual([
+      "a.json",
+      "b.json",
+      "c.json",
+    ]);
+  });
+
+  it("lists the stems of visible and hidden files on several pages, and tells which manifest is hidden", async () => {
+    const store = await openStore();
+    const stems = Array.from(
+      { length: SWIFT_PAGE_SIZE + 2 },
+      (_, i) => `chain-${String(i).padStart(3, "0")}`,
+    );
+    await Promise.all(stems.map((stem) => store.replace(`${stem}.json`, stem)));
+    await deleteObjects(/^chain-(?!000)/);
+    const view = await store.includeHidden!("chain-");
+    expect(await view.listStems("chain-")).toEqual(stems);
+    const names = ["chain-000.json", "chain-001.json", "chain-none.json"];
+    expect(await Promise.all(names.map((name) => view.read(name)))).toEqual(["chain-000", "chain-001", null]);
+    expect(names.map((name) => view.isHidden?.(name))).toEqual([false, true, false]);
   });
 });

@@ -145,9 +145,12 @@ export interface BackupStore {
   delete(name: string): Promise<BackupFileDeleteOutcome>;
   /**
    * Returns a view that also lists and reads the newest version of each file behind a delete marker, for names that start with
-   * one of the prefixes. Absent in a store without versions.
+   * one of the prefixes. The view looks for them on demand, and its `listStems` may include a stem that has only delete
+   * markers. Absent in a store without versions.
    */
   includeHidden?(...prefixes: string[]): Promise<BackupStore>;
+  /** Returns true if an earlier call on a view from `includeHidden` has found this file behind a delete marker. */
+  isHidden?(name: string): boolean;
   /** Restores the missing copies of all files. Absent in a store that does not manage copies. */
   repair?(options: BackupStoreWriteOptions): Promise<void>;
 }

@@ -1,6 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { Dirent } from "node:fs";
-import { link, lstat, mkdir, opendir, readdir, rename, rm, stat, statfs, open } from "node:fs/promises";
+import { link, lstat, mkdir, opendir, rename, rm, stat, statfs, open } from "node:fs/promises";
 import { join, dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -43,6 +42,10 @@ const MAX_OWNER_LENGTH = 180;
  * file outside it.
  */
 export class DirectoryBackupStore implements BackupStore {
+  /** The callers that wait for the next pass over the directory. */
+  private nextScan: { visitors: ((name: string) => void)[]; done: Promise<void> } | null = null;
+  private lastScan: Promise<void> = Promise.resolve();
+
   /** @param onPrepared called with the location once the directory exists */
   constructor(
     readonly location: string,
@@ -57,8 +60,9 @@ export class DirectoryBackupStore implements BackupStore {
     await this.withErrorContext("writing to", async () => {
       await mkdir(this.location, { recursive: true, mode: PRIVATE_DIR_MODE });
       this.onPrepared(this.location);
-      const isTempFile = (entry: Dirent) => entry.isFile() && entry.name.startsWith(TEMP_FILE_PREFIX);
-      for (const { name } of (await readdir(this.location, { withFileTypes: true })).filter(isTempFile))
+      const names: string[] = [];
+      await this.scan((name) => name.startsWith(TEMP_FILE_PREFIX) && names.push(name));
+      for (const name of names)
         if (name.startsWith(getTempFilePrefix(cluster)) || (await this.isAbandoned(name)))
           await rm(join(this.location, name), { force: true });
     });
@@ -94,15 +98,9 @@ export class DirectoryBackupStore implements BackupStore {
 
   /** Calls `visit` for each file whose name starts with `prefix`, in no particular order. */
   async forEachName(prefix: string, visit: (name: string) => void): Promise<void> {
-    await this.withErrorContext("listing", async () => {
-      // An archive can have more entries than fit into the supervisor's heap.
-      const entries = await opendir(this.location, { bufferSize: 1024 }).catch(
-        fallbackOnErrorCode("ENOENT", null),
-      );
-      for await (const entry of entries ?? [])
-        if (entry.isFile() && entry.name.startsWith(prefix) && isValidStoreFileName(entry.name))
-          visit(entry.name);
-    });
+    await this.withErrorContext("listing", () =>
+      this.scan((name) => name.startsWith(prefix) && isValidStoreFileName(name) && visit(name)),
+    );
   }
 
   async read(name: string, maxBytes = MAX_MANIFEST_BYTES): Promise<string | null> {
@@ -171,6 +169,29 @@ export class DirectoryBackupStore implements BackupStore {
     const path = this.resolvePath("deleting", name);
     await this.withErrorContext(`deleting ${name} from`, () => rm(path, { force: true }));
     return "deleted";
+  }
+
+  /**
+   * Calls `visit` for every regular file. Concurrent callers share one pass, because an archive has hundreds of thousands of
+   * files. A caller never joins a pass that has begun, which could miss a file that it has just written.
+   */
+  private scan(visit: (name: string) => void): Promise<void> {
+    if (this.nextScan === null) {
+      const visitors: (typeof visit)[] = [];
+      const readEntries = async (): Promise<void> => {
+        this.nextScan = null;
+        // `readdir` would not fit into the supervisor's heap.
+        const entries = await opendir(this.location, { bufferSize: 1024 }).catch(
+          fallbackOnErrorCode("ENOENT", null),
+        );
+        for await (const entry of entries ?? [])
+          if (entry.isFile()) for (const each of visitors) each(entry.name);
+      };
+      this.lastScan = this.lastScan.then(readEntries, readEntries);
+      this.nextScan = { visitors, done: this.lastScan };
+    }
+    this.nextScan.visitors.push(visit);
+    return this.nextScan.done;
   }
 
   /** Returns true if a temporary file has not been modified for a day, so its writer is gone. */

@@ -1,5 +1,6 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
+import { crc32 } from "node:zlib";
 import type { BackupFileCopy, HostBackupFiles } from "../../../runtimes/interface/backup-hosts.ts";
 import { getFileStem, requireStoreFileName } from "./backup-store.ts";
 import { DirectoryBackupStore } from "./directory-store.ts";
@@ -7,6 +8,8 @@ import { statRegularFile } from "./regular-file.ts";
 
 /** `NAME.deleted` is an empty file that invalidates the older copies of `NAME` on hosts that missed its deletion. */
 export const TOMBSTONE_SUFFIX = ".deleted";
+
+export const isManifest = (name: string): boolean => name.endsWith(".json");
 
 /** Creates the methods with which a host's agent serves its part of a `ReplicatedBackupStore`. */
 export function createHostBackupFiles(dir: string): HostBackupFiles {
@@ -41,6 +44,22 @@ export function createHostBackupFiles(dir: string): HostBackupFiles {
         (name.endsWith(TOMBSTONE_SUFFIX) ? tombstones : files).add(getFileStem(name)),
       );
       return { files: [...files], tombstones: [...tombstones] };
+    },
+
+    async getStemChecksums() {
+      const checksums = new Map<string, number | null>();
+      const add = (name: string, text: string): void => {
+        const stem = getFileStem(name);
+        const sum = checksums.get(stem);
+        checksums.set(
+          stem,
+          sum === null || name.endsWith(TOMBSTONE_SUFFIX) ? null : (sum ?? 0) + crc32(text),
+        );
+      };
+      const manifests: string[] = [];
+      await store.forEachName("", (name) => (isManifest(name) ? manifests.push(name) : add(name, name)));
+      for (const name of manifests) add(name, `${name} ${(await findCopy(name))?.version}`);
+      return [...checksums];
     },
 
     async create(name, version, cluster, content) {

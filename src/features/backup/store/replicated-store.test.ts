@@ -25,12 +25,18 @@ let store: ReplicatedBackupStore;
 let unreachable: string[];
 let full: string[];
 let warnings: string[];
+let listed: unknown[] = [];
 
 function openStore(getDir = (name: string) => join(dir, name)): ReplicatedBackupStore {
   const connect = (name: string) =>
     new Proxy(createHostBackupFiles(getDir(name)), {
       get: (files, method: keyof HostBackupFiles) => {
         if (unreachable.includes(name)) return () => Promise.reject(new Error(`host ${name} is unreachable`));
+        if (method === "list")
+          return (names?: string) => {
+            listed.push(names);
+            return files.list(names);
+          };
         return method === "getFreeBytes" && full.includes(name) ? async () => 1_000 : files[method];
       },
     });
@@ -113,6 +119,17 @@ it("prefers the newest manifest, and repairs a host that has missed changes", as
   expect(readOn("a", "dump.json")).toBe('"old"');
   await store.repair(OPTIONS);
   expect([readOn("a", "dump.json"), readOn("a", "dump.rdb")]).toEqual(['"new"', "data"]);
+});
+
+it("lists only the chain that a host lacks a file of when it repairs", async () => {
+  for (const name of ["chain-1.1.aof", "chain-1.json", "chain-2.1.aof", "dump-1.rdb"])
+    await create(name, "1");
+  unreachable = ["a"];
+  await create("chain-2.2.aof", "2");
+  [unreachable, listed] = [[], []];
+  await store.repair(OPTIONS);
+  expect(listed).toEqual(HOSTS.map(() => "chain-2"));
+  expect(readOn("a", "chain-2.2.aof")).toBe("2");
 });
 
 it("keeps a file deleted when a host returns with it", async () => {

@@ -17,7 +17,7 @@ import {
   type BackupStoreFile,
   type BackupStoreWriteOptions,
 } from "./backup-store.ts";
-import { TOMBSTONE_SUFFIX } from "./host-backup-files.ts";
+import { isManifest, TOMBSTONE_SUFFIX } from "./host-backup-files.ts";
 
 type HostCopy = BackupFileCopy & { host: BackupHost };
 
@@ -31,8 +31,6 @@ interface FileCopies {
   deleted: HostCopy[];
   tombstones: HostCopy[];
 }
-
-const isManifest = (name: string) => name.endsWith(".json");
 
 /** Manifests and heartbeats are the only files that are replaced. */
 const isReplaceable = (name: string): boolean => isManifest(name) || name.endsWith(".heartbeat");
@@ -158,7 +156,19 @@ export class ReplicatedBackupStore implements BackupStore {
 
   /** Copies the files that a reachable host lacks, and deletes those whose deletion it has missed. */
   async repair(options: BackupStoreWriteOptions): Promise<void> {
-    const { reachable, files } = await this.scan();
+    // Only the stems that differ are listed, because an archive has hundreds of thousands of files.
+    const replies = await this.askHosts(async ({ backups }) => new Map(await backups.getStemChecksums()));
+    const checksums = [...replies.values()];
+    const differing = checksums.flatMap((own) =>
+      [...own].filter(([stem, sum]) => sum === null || checksums.some((other) => other.get(stem) !== sum)),
+    );
+    // Each listing reads the whole directory, so the many backups, which have two files each, share one.
+    const prefixes = new Set(differing.map(([stem]) => (stem.startsWith("dump-") ? "dump-" : stem)));
+    for (const prefix of [...prefixes].toSorted().toReversed()) await this.repairFiles(prefix, options);
+  }
+
+  private async repairFiles(prefix: string, options: BackupStoreWriteOptions): Promise<void> {
+    const { reachable, files } = await this.scan(prefix);
     // The newest backups come first, in case a host has no room for all.
     for (const [name, copies] of [...files].toSorted(([a], [b]) => (a < b ? 1 : -1))) {
       options.signal.throwIfAborted();

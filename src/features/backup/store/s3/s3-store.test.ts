@@ -2,7 +2,8 @@ import { Readable } from "node:stream";
 import { expect, it } from "vitest";
 import { systemClock } from "../../../../base/clock.ts";
 import type { S3Bucket } from "./s3-bucket.ts";
-import { collectDeleteMarkedS3Versions, S3Store } from "./s3-store.ts";
+import { S3Store } from "./s3-store.ts";
+import { selectNewestVersions } from "./s3-versions.ts";
 
 const createEntry = (name: string, VersionId: string, IsLatest = false) => ({
   Key: `redis/${name}`,
@@ -31,9 +32,11 @@ it("finds the newest version behind a current delete marker, even across pages",
       DeleteMarkers: [createEntry("removed", "3"), createEntry("sub/other", "2", true)],
     },
   ];
-  expect(await collectDeleteMarkedS3Versions(Readable.from(pages), "redis/")).toEqual(
-    new Map([["removed", { versionId: "2", bytes: 7 }]]),
-  );
+  expect(await Readable.from(selectNewestVersions(Readable.from(pages), "redis/")).toArray()).toEqual([
+    { name: "recreated", versionId: "3", bytes: 7 },
+    { name: "removed", versionId: "2", bytes: 7, isHidden: true },
+    { name: "visible", versionId: "1", bytes: 7 },
+  ]);
 });
 
 it("aborts only its folder's old uploads if the service lists none for a prefix, as MinIO does", async () => {

@@ -1,4 +1,5 @@
 import { Readable } from "node:stream";
+import { isDeepStrictEqual } from "node:util";
 import {
   DeleteObjectCommand,
   GetObjectCommand,
@@ -7,15 +8,11 @@ import {
   ListObjectsV2Command,
   type ListMultipartUploadsCommandOutput,
   type ListObjectsV2CommandOutput,
-  ListObjectVersionsCommand,
-  type ListObjectVersionsCommandOutput,
 } from "@aws-sdk/client-s3";
 import { readBoundedText } from "../../../../base/bounded-text.ts";
 import type { Clock } from "../../../../base/clock.ts";
-import { VedetteError } from "../../../../base/errors.ts";
 import { DAY_MS } from "../../../../base/units.ts";
 import {
-  getFileStem,
   mapStreamErrors,
   requireStoreFileName,
   StoreAccessError,
@@ -29,7 +26,9 @@ import {
 } from "../backup-store.ts";
 import type { S3Bucket } from "./s3-bucket.ts";
 import { isS3NoSuchKeyError, isS3NotFoundError, isS3UnsupportedError } from "./s3-errors.ts";
+import { getMarkerAfterStem, listKeys, toStems } from "./s3-stems.ts";
 import { abortMultipartUpload, createPutCommand, startMultipartUpload, uploadObject } from "./s3-upload.ts";
+import { HiddenS3Files } from "./s3-versions.ts";
 
 /**
  * The maximum number of pages in a listing, so that an endless listing cannot exhaust memory. An archive that
@@ -49,7 +48,7 @@ export class S3Store implements BackupStore {
     private readonly bucket: S3Bucket,
     private readonly partBytes: number,
     private readonly clock: Clock,
-    private readonly hidden: ReadonlyMap<string, DeleteMarkedS3Version> = new Map(),
+    private readonly hidden: HiddenS3Files | null = null,
   ) {}
 
   get location(): string {
@@ -73,60 +72,56 @@ export class S3Store implements BackupStore {
   }
 
   async list(prefix = ""): Promise<BackupStoreFile[]> {
-    const files: BackupStoreFile[] = [];
-    for await (const page of this.listPages(prefix, "/"))
+    const files = (await this.hidden?.list(prefix)) ?? [];
+    for await (const page of this.hidden?.covers(prefix) ? [] : this.listPages(prefix, "/"))
       for (const { Key = "", Size = 0, LastModified } of page.Contents ?? []) {
         // Web consoles create an object for the folder itself, which is not a valid file name.
         const name = Key.slice(this.bucket.prefix.length);
-        if (isValidStoreFileName(name) && !this.hidden.has(name))
+        if (isValidStoreFileName(name) && !this.hidden?.covers(name))
           files.push({ name, bytes: Size, ...(LastModified && { modifiedAt: LastModified.getTime() }) });
       }
-    for (const [name, { versionId: _, ...file }] of this.hidden)
-      if (name.startsWith(prefix)) files.push({ name, ...file, isHidden: true });
     return files.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   async listStems(prefix: string): Promise<string[]> {
-    const stems = new Set([...this.hidden.keys()].filter((name) => name.startsWith(prefix)).map(getFileStem));
-    // A server that ignores the delimiter returns every key in `Contents`.
-    for await (const { Contents = [], CommonPrefixes = [] } of this.listPages(prefix, "."))
-      for (const key of [...Contents.map(({ Key }) => Key), ...CommonPrefixes.map(({ Prefix }) => Prefix)]) {
-        const name = key?.slice(this.bucket.prefix.length) ?? "";
-        if (isValidStoreFileName(name)) stems.add(getFileStem(name));
-      }
+    const stems = new Set(await this.hidden?.listStems(prefix));
+    for await (const { Contents, CommonPrefixes } of this.hidden?.covers(prefix)
+      ? []
+      : this.listPages(prefix, "."))
+      for (const stem of toStems(this.bucket.prefix, listKeys(Contents, CommonPrefixes))) stems.add(stem);
     return [...stems].sort();
   }
 
   async includeHidden(...prefixes: string[]): Promise<BackupStore> {
-    const listings = await Promise.all(
-      prefixes.map((prefix) => listDeleteMarkedS3Versions(this.bucket, prefix)),
-    );
-    return new S3Store(
-      this.bucket,
-      this.partBytes,
-      this.clock,
-      new Map(listings.flatMap((each) => [...each])),
-    );
+    const hidden = await HiddenS3Files.open(this.bucket, prefixes);
+    return new S3Store(this.bucket, this.partBytes, this.clock, hidden);
+  }
+
+  isHidden(name: string): boolean {
+    return this.hidden?.getVersionId(name) !== undefined;
   }
 
   read(name: string, maxBytes = MAX_MANIFEST_BYTES): Promise<string | null> {
-    const object = this.getReadParams(name);
-    return this.bucket.sendOrNull(`reading ${name}`, isS3NoSuchKeyError, async (client, options) => {
-      const { Body } = await client.send(new GetObjectCommand(object), options);
-      return Body instanceof Readable ? readBoundedText(Body, maxBytes) : "";
-    });
+    return this.getNewestVersion(name, (command) =>
+      this.bucket.sendOrNull(`reading ${name}`, isS3NoSuchKeyError, async (client, options) => {
+        const { Body } = await client.send(command, options);
+        return Body instanceof Readable ? readBoundedText(Body, maxBytes) : "";
+      }),
+    );
   }
 
   async open(name: string): Promise<Readable> {
     const action = `reading ${name}`;
-    const object = this.getReadParams(name);
-    const { Body } = await this.bucket.send(action, async (client) => {
-      try {
-        return await client.send(new GetObjectCommand(object));
-      } catch (error) {
-        throw isS3NoSuchKeyError(error) ? new StoreFileMissingError(name, this.location) : error;
-      }
-    });
+    const object = await this.getNewestVersion(name, (command) =>
+      this.bucket.send(action, (client) =>
+        client.send(command).catch((error: unknown) => {
+          if (isS3NoSuchKeyError(error)) return null;
+          throw error;
+        }),
+      ),
+    );
+    if (object === null) throw new StoreFileMissingError(name, this.location);
+    const { Body } = object;
     if (!(Body instanceof Readable)) throw new Error("the S3 client did not return a stream");
     return mapStreamErrors(Body, (cause) => this.bucket.createError(action, cause));
   }
@@ -155,15 +150,24 @@ export class S3Store implements BackupStore {
     return DeleteMarker === true ? "hidden" : "deleted";
   }
 
-  private getReadParams(name: string): { Bucket: string; Key: string; VersionId: string | undefined } {
-    return { ...this.getObjectParams("reading", name), VersionId: this.hidden.get(name)?.versionId };
+  /** Calls `get`, which returns null for a missing object, and calls it again if the file turns out to be hidden. */
+  private async getNewestVersion<T>(
+    name: string,
+    get: (command: GetObjectCommand) => Promise<T | null>,
+  ): Promise<T | null> {
+    const object = this.getObjectParams("reading", name);
+    const known = this.hidden?.getVersionId(name);
+    const result = await get(new GetObjectCommand({ ...object, VersionId: known }));
+    if (result !== null || known !== undefined) return result;
+    const VersionId = await this.hidden?.findVersionId(name);
+    return VersionId === undefined ? null : get(new GetObjectCommand({ ...object, VersionId }));
   }
 
   private getObjectParams(action: string, name: string): { Bucket: string; Key: string } {
     return this.bucket.getObjectParams(requireStoreFileName(name, action, this.location));
   }
 
-  private createEndlessListError(): VedetteError {
+  private createEndlessListError(): StoreAccessError {
     return new StoreAccessError(
       `listing objects (${this.location}): the listing repeats a page or has reached the limit of ${MAX_LIST_PAGES} pages`,
       {
@@ -181,21 +185,28 @@ export class S3Store implements BackupStore {
     return head !== null;
   }
 
-  private async *listPages(prefix: string, Delimiter: string): AsyncGenerator<ListObjectsV2CommandOutput> {
+  /** With the delimiter ".", each page starts after the last stem of the previous one. */
+  private async *listPages(prefix: string, Delimiter: "/" | "."): AsyncGenerator<ListObjectsV2CommandOutput> {
     const Prefix = this.bucket.prefix + prefix;
-    let token: string | undefined;
-    for (let pages = 1; pages === 1 || token !== undefined; pages += 1) {
-      const page = await this.listPage({ Prefix, Delimiter, ContinuationToken: token });
-      const next = page.IsTruncated === true ? page.NextContinuationToken : undefined;
-      if (pages === MAX_LIST_PAGES || (page.IsTruncated === true && (next ?? token) === token))
-        throw this.createEndlessListError();
-      token = next;
+    let start: { ContinuationToken?: string | undefined; StartAfter?: string } = {};
+    for (let pages = 1; pages < MAX_LIST_PAGES; pages += 1) {
+      const page = await this.listPage({ Prefix, Delimiter, ...start });
       yield page;
+      if (page.IsTruncated !== true) return;
+      const StartAfter =
+        Delimiter === "."
+          ? getMarkerAfterStem(this.bucket.prefix, listKeys(page.Contents, page.CommonPrefixes))
+          : null;
+      const next = StartAfter === null ? { ContinuationToken: page.NextContinuationToken } : { StartAfter };
+      if (isDeepStrictEqual(next, start)) break;
+      start = next;
     }
+    throw this.createEndlessListError();
   }
 
   private listPage(params: {
     Delimiter?: string;
+    StartAfter?: string;
     MaxKeys?: number;
     Prefix?: string;
     ContinuationToken?: string | undefined;
@@ -244,77 +255,4 @@ export class S3Store implements BackupStore {
       (client, options) => client.send(new ListMultipartUploadsCommand(input), options),
     );
   }
-}
-
-/** Limits the time and memory that a listing takes. A page has up to 1,000 entries. */
-const MAX_PAGES = 2_000;
-
-/** The newest version of an object whose current version is a delete marker. */
-interface DeleteMarkedS3Version {
-  versionId: string;
-  bytes: number;
-  modifiedAt?: number;
-}
-
-type VersionPage = Pick<ListObjectVersionsCommandOutput, "Versions" | "DeleteMarkers">;
-
-/**
- * Returns the hidden objects whose file name starts with `prefix`, keyed by file name. Returns an empty map
- * on a server without versioning.
- */
-function listDeleteMarkedS3Versions(
-  bucket: S3Bucket,
-  prefix: string,
-): Promise<Map<string, DeleteMarkedS3Version>> {
-  return collectDeleteMarkedS3Versions(listVersionPages(bucket, prefix), bucket.prefix);
-}
-
-/** Finds the hidden objects in the pages of ListObjectVersions, which lists the versions of a key from newest to oldest. */
-export async function collectDeleteMarkedS3Versions(
-  pages: AsyncIterable<VersionPage>,
-  folder: string,
-): Promise<Map<string, DeleteMarkedS3Version>> {
-  const deleted = new Set<string | undefined>();
-  const hidden = new Map<string, DeleteMarkedS3Version>();
-  for await (const { Versions = [], DeleteMarkers = [] } of pages) {
-    for (const { Key, IsLatest } of DeleteMarkers) if (IsLatest === true) deleted.add(Key);
-    for (const { Key = "", VersionId, Size = 0, LastModified } of Versions) {
-      const name = Key.slice(folder.length);
-      if (deleted.delete(Key) && VersionId !== undefined && isValidStoreFileName(name))
-        hidden.set(name, {
-          versionId: VersionId,
-          bytes: Size,
-          ...(LastModified && { modifiedAt: LastModified.getTime() }),
-        });
-    }
-  }
-  return hidden;
-}
-
-async function* listVersionPages(bucket: S3Bucket, prefix: string): AsyncGenerator<VersionPage> {
-  const action = "listing object versions";
-  let marker = {};
-  for (let count = 0; count < MAX_PAGES; count += 1) {
-    const input = { Bucket: bucket.name, Prefix: bucket.prefix + prefix, Delimiter: "/", ...marker };
-    const page = await bucket.sendOrNull(action, isS3UnsupportedError, (client, options) =>
-      client.send(new ListObjectVersionsCommand(input), options),
-    );
-    if (page === null) return;
-    yield page;
-    if (page.IsTruncated !== true) return;
-    marker = { KeyMarker: page.NextKeyMarker, VersionIdMarker: chooseVersionMarker(page) };
-  }
-  throw new VedetteError(`${action} (${bucket.location}): there are more than ${MAX_PAGES} pages`);
-}
-
-/**
- * Returns the version after which the next page starts, or undefined to skip the older versions of the last
- * key.
- *
- * Prefers the entries of the page to `NextVersionIdMarker`, which OpenStack Swift always sets to "null".
- */
-function chooseVersionMarker(page: ListObjectVersionsCommandOutput): string | undefined {
-  const { Versions = [], DeleteMarkers = [], NextKeyMarker: key, NextVersionIdMarker } = page;
-  if (key?.endsWith("/") === true || Versions.some(({ Key }) => Key === key)) return undefined;
-  return DeleteMarkers.findLast(({ Key }) => Key === key)?.VersionId ?? NextVersionIdMarker;
 }
