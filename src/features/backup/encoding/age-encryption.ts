@@ -11,12 +11,27 @@ export function encryptWithAge(
   return encrypter.encrypt(content);
 }
 
-/** Decrypts an age stream. Rejects if none of the identities matches. */
-export function decryptWithAge(
+/** Decrypts an age stream. Returns null if none of the identities matches, or if one is malformed. */
+export async function decryptWithAge(
   identities: readonly string[],
   content: ReadableStream<Uint8Array>,
-): Promise<ReadableStream<Uint8Array>> {
+): Promise<ReadableStream<Uint8Array> | null> {
   const decrypter = new Decrypter();
-  for (const identity of identities) decrypter.addIdentity(identity);
-  return decrypter.decrypt(content);
+  try {
+    for (const identity of identities) decrypter.addIdentity(identity);
+  } catch {
+    return null; // the library's message may quote the private key
+  }
+  let hasNoMatch = false;
+  // The library tries the identities in order, so it asks this one only if all others have failed.
+  decrypter.addIdentity({
+    unwrapFileKey: () => {
+      hasNoMatch = true;
+      return null;
+    },
+  });
+  return decrypter.decrypt(content).catch((error: unknown) => {
+    if (hasNoMatch) return null;
+    throw error;
+  });
 }

@@ -61,7 +61,7 @@ export async function encodeBackupStream(
 /**
  * Decrypts and decompresses a stored stream.
  *
- * @throws VedetteError if the data is encrypted and no identity matches
+ * @throws {WrongAgeKeyError} if no identity matches. An altered header has the same effect; `fetchStoredFile` tells them apart.
  */
 export async function decodeBackupStream(
   stored: Readable,
@@ -91,9 +91,12 @@ export function readAgeIdentities({ backup }: Topology, file: string | null = nu
 
 const IDENTITY_ADVICE = advise`pass the file that contains the age identity (AGE-SECRET-KEY-…) with --identity, or set ${setting("backup.identityFile")}`;
 
+/** No age identity was given, or none of them can decrypt a file. This is not damage. */
+export class WrongAgeKeyError extends VedetteError {}
+
 /** Creates the error for an encrypted backup when no age identity was given. */
 export function createMissingAgeIdentityError(action: string): VedetteError {
-  return new VedetteError(`${action}: the backup is encrypted`, { next: IDENTITY_ADVICE });
+  return new WrongAgeKeyError(`${action}: the backup is encrypted`, { next: IDENTITY_ADVICE });
 }
 
 async function decrypt(stored: Readable, file: string, identities: readonly string[]): Promise<Readable> {
@@ -102,14 +105,22 @@ async function decrypt(stored: Readable, file: string, identities: readonly stri
   const { decryptWithAge } = await import("./age-encryption.ts");
   try {
     const limited = Readable.from(limitHeaderSize(stored), { objectMode: false });
-    return fromWeb(await decryptWithAge(identities, toWeb(limited)));
+    const plain = await decryptWithAge(identities, toWeb(limited));
+    if (plain !== null) return fromWeb(plain);
   } catch (cause) {
     stored.destroy();
-    throw new VedetteError(`decrypting ${file}: no age identity matches, or the file is corrupted`, {
+    throw new VedetteError(`decrypting ${file}`, {
       cause,
-      next: advise`if ${setting("backup.recipients")} has changed since, use the key of that time; ${IDENTITY_ADVICE}`,
+      next: cause instanceof VedetteError ? cause.remedy : null,
     });
   }
+  stored.destroy();
+  throw new WrongAgeKeyError(
+    `decrypting ${file}: wrong key: no age identity matches a recipient of the file`,
+    {
+      next: advise`if ${setting("backup.recipients")} has changed since, use the key of that time; ${IDENTITY_ADVICE}`,
+    },
+  );
 }
 
 /**

@@ -3,12 +3,14 @@ import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
-import { generateIdentity } from "age-encryption";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
-import { decodeBackupStream } from "../encoding/backup-encoding.ts";
+import { decodeBackupStream, encodeBackupStream, WrongAgeKeyError } from "../encoding/backup-encoding.ts";
+import { isStoreError, mapStreamErrors, StoreAccessError } from "../store/backup-store.ts";
 import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { DamagedBackupError, fetchRdb } from "./fetch-rdb.ts";
 
@@ -59,6 +61,68 @@ describe("fetchRdb", () => {
     await expect(storeAndFetch(() => ({ bytes: 100 }))).rejects.toBeInstanceOf(DamagedBackupError);
   });
 
+  describe("with an encrypted backup", () => {
+    /** Stores a backup that `damage` has changed or removed, and returns a function that fetches it. */
+    async function storeEncrypted(damage: (bytes: Buffer) => Buffer | null = (bytes) => bytes) {
+      const identity = await generateIdentity();
+      const plain = Buffer.alloc(200_000);
+      const encoding = { compression: "none", recipients: [await identityToRecipient(identity)] } as const;
+      const packed = await buffer(await encodeBackupStream(Readable.from([plain]), encoding));
+      const manifest = createManifestFixture("dump-1", {
+        file: "dump-1.rdb.age",
+        compression: "none",
+        encryption: "age",
+        bytes: packed.length,
+        sha256: computeSha256(packed),
+        rdb: { bytes: plain.length, sha256: computeSha256(plain) },
+      });
+      const store = new DirectoryBackupStore(dir);
+      const stored = damage(packed);
+      if (stored !== null)
+        await store.create(manifest.file, Readable.from([stored]), { cluster: "x", signal });
+      const fetch = (identities = [identity]) =>
+        fetchRdb({ store, manifest, identities, action: "verifying", signal }, rdb);
+      return { store, packed, fetch };
+    }
+    const changeByteAt = (offset: number) => (bytes: Buffer) =>
+      Buffer.from(bytes).fill(bytes[offset] === 65 ? 66 : 65, offset, offset + 1);
+
+    it("reports another key, a malformed one and none as a wrong key", async () => {
+      const { fetch } = await storeEncrypted();
+      for (const identities of [[await generateIdentity()], ["AGE-SECRET-KEY-1TYPO"], []])
+        await expect(fetch(identities)).rejects.toBeInstanceOf(WrongAgeKeyError);
+      await fetch();
+    });
+
+    it.each([
+      ["a changed version line", changeByteAt(3)],
+      ["a changed recipient", changeByteAt(40)],
+      ["a changed payload", changeByteAt(100_000)],
+      ["a cut in the header", (bytes: Buffer) => bytes.subarray(0, 50)],
+      ["a cut in the payload", (bytes: Buffer) => bytes.subarray(0, 100_000)],
+      ["an empty file", () => Buffer.alloc(0)],
+      ["a missing file", () => null],
+    ])("reports %s as damage", async (_, damage) => {
+      await expect((await storeEncrypted(damage)).fetch()).rejects.toBeInstanceOf(DamagedBackupError);
+    });
+
+    it.each([50, 100_000])(
+      "reports a download that breaks after %i bytes as a store error",
+      async (bytes) => {
+        const { store, packed, fetch } = await storeEncrypted();
+        async function* breakOff() {
+          yield packed.subarray(0, bytes);
+          throw new Error("aborted");
+        }
+        store.open = async () =>
+          mapStreamErrors(Readable.from(breakOff()), (cause) => new StoreAccessError("reading", { cause }));
+        await expect(fetch()).rejects.toSatisfy(
+          (error) => isStoreError(error) && !(error instanceof DamagedBackupError),
+        );
+      },
+    );
+  });
+
   it("writes nothing when the size in the manifest exceeds the free disk space", async () => {
     const huge = storeAndFetch(({ rdb: { sha256 } }) => ({ rdb: { bytes: 2 ** 52, sha256 } }));
     await expect(huge).rejects.toThrow(/the unpacked data needs 4.5 PB, but only .* is available in/);
@@ -74,7 +138,7 @@ it("rejects an endless age header without buffering it in memory", async () => {
   const from = { file: "dump-1.rdb.age", compression: "none", encryption: "age" } as const;
   const identity = await generateIdentity();
   await expect(decodeBackupStream(Readable.from(generateEndlessHeader()), from, [identity])).rejects.toThrow(
-    /no age identity matches/,
+    /^decrypting dump-1.rdb.age$/,
   );
   expect(read).toBeLessThan(64);
 });

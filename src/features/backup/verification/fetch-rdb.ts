@@ -1,68 +1,104 @@
 import { dirname } from "node:path";
+import { getErrorCode, listErrorChain, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette, type Advice } from "../../../base/remedy.ts";
 import { writeStreamToFile } from "../../../base/stream-to-file.ts";
-import { getErrorCode, VedetteError } from "../../../base/errors.ts";
-import { advise, vedette } from "../../../base/remedy.ts";
+import type { BackupCompression } from "../../../config/settings/backup-settings.ts";
+import { decodeBackupStream, parseEncodingSuffix, WrongAgeKeyError } from "../encoding/backup-encoding.ts";
+import { ChecksumStream, computeStreamSha256, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
-import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
-import { decodeBackupStream } from "../encoding/backup-encoding.ts";
 import { assertLocalFreeSpace } from "../free-space.ts";
-import type { BackupStore } from "../store/backup-store.ts";
+import { isStoreError, StoreFileMissingError, type BackupStore } from "../store/backup-store.ts";
 
-export interface FetchRdbRequest {
+/** A stored file is missing, no longer matches its manifest, or cannot be decoded. */
+export class DamagedBackupError extends VedetteError {}
+
+interface FetchStoredFileRequest {
   store: BackupStore;
-  manifest: BackupManifest;
   identities: readonly string[];
   action: string;
   signal: AbortSignal;
   onBytes?: (done: number) => void;
 }
 
-/** A stored backup no longer matches its manifest or cannot be decoded. */
-export class DamagedBackupError extends VedetteError {}
+/** What a manifest records about a file. The encoding defaults to the one that its name indicates. */
+interface ExpectedFile {
+  file: string;
+  bytes: number;
+  sha256: string;
+  /** The size after decoding. No more is written, because a few kilobytes can decompress to more than any disk holds. */
+  plainBytes: number;
+  plainSha256?: string;
+  compression?: BackupCompression;
+  encryption?: "age" | null;
+}
+
+export interface FetchRdbRequest extends FetchStoredFileRequest {
+  manifest: BackupManifest;
+}
 
 const DAMAGED_BACKUP_ADVICE = advise`choose another backup (${vedette`backup list`}) because this one is corrupted, and check the disk that stores it`;
 
-/**
- * Downloads and decodes a backup's RDB file to a local path.
- *
- * Checks free space first and writes at most the size in the manifest, because a file of a few kilobytes can
- * decompress to more than any disk holds.
- * @throws `DamagedBackupError` if the size or checksum differs from the manifest, or the data is corrupt
- */
+/** Checks the free space, and then downloads and decodes a backup's RDB file. Throws like `fetchStoredFile`. */
 export async function fetchRdb(request: FetchRdbRequest, to: string): Promise<void> {
-  const { store, manifest, identities, action, signal, onBytes } = request;
+  const { manifest, action } = request;
   await assertLocalFreeSpace(dirname(to), manifest.rdb.bytes, action);
-  const stored = new ChecksumStream(onBytes, manifest.bytes);
-  const plain = new ChecksumStream(() => {}, manifest.rdb.bytes);
-  const source = pipeWithCleanup(await store.open(manifest.file), stored);
-  const description = `${manifest.file} in ${store.location}`;
-  try {
-    const rdb = pipeWithCleanup(await decodeBackupStream(source, manifest, identities), plain);
-    await writeStreamToFile(rdb, to, { flags: "wx", signal });
-  } catch (cause) {
-    signal.throwIfAborted();
-    if (cause instanceof VedetteError) throw cause;
-    const message = `${action}: reading ${description}`;
-    throw isCorruptDataError(cause)
-      ? new DamagedBackupError(message, { cause, next: DAMAGED_BACKUP_ADVICE })
-      : new VedetteError(message, { cause });
-  }
-  if (stored.bytes !== manifest.bytes)
-    throw new DamagedBackupError(
-      `${action}: ${description} has ${stored.bytes} bytes, but its manifest records ${manifest.bytes}`,
-      { next: DAMAGED_BACKUP_ADVICE },
-    );
-  if (stored.sha256() !== manifest.sha256 || plain.sha256() !== manifest.rdb.sha256)
-    throw new DamagedBackupError(`${action}: ${description} does not match the checksum in its manifest`, {
-      next: DAMAGED_BACKUP_ADVICE,
-    });
+  const expected = { ...manifest, plainBytes: manifest.rdb.bytes, plainSha256: manifest.rdb.sha256 };
+  await fetchStoredFile(request, expected, { path: to, flags: "wx", next: DAMAGED_BACKUP_ADVICE });
 }
 
 /**
- * Returns true if gunzip or age has rejected the data. An error with any other code comes from the disk or
- * the network.
+ * Downloads and decodes a file of a backup or the archive to a local path.
+ *
+ * @param target `next` is the advice for a damaged file
+ * @throws {DamagedBackupError} only if the stored bytes prove it, and never for an error of the store or the local disk
+ * @throws {WrongAgeKeyError} if there is no identity, or if the file is intact and no identity matches
  */
+export async function fetchStoredFile(
+  { store, identities, action, signal, onBytes }: FetchStoredFileRequest,
+  expected: ExpectedFile,
+  { path, flags, next }: { path: string; flags: "wx" | "a"; next: Advice },
+): Promise<void> {
+  const { file, bytes, sha256, plainBytes, plainSha256 } = expected;
+  const description = `${file} in ${store.location}`;
+  const createDamageError = (problem: string): Error =>
+    new DamagedBackupError(`${action}: ${description} ${problem}`, { next });
+  const mismatch = "does not match the checksum in its manifest";
+  const stored = new ChecksumStream(onBytes, bytes);
+  const plain = new ChecksumStream(() => {}, plainBytes);
+  try {
+    const source = pipeWithCleanup(await store.open(file), stored);
+    const decoded = await decodeBackupStream(
+      source,
+      { ...parseEncodingSuffix(file), ...expected },
+      identities,
+    );
+    await writeStreamToFile(pipeWithCleanup(decoded, plain), path, { flags, signal });
+  } catch (cause) {
+    signal.throwIfAborted();
+    if (isStoreError(cause)) throw cause;
+    if (cause instanceof StoreFileMissingError) throw createDamageError("is missing");
+    if (cause instanceof WrongAgeKeyError) {
+      // An altered header matches no identity either.
+      const isAltered =
+        identities.length > 0 &&
+        (await computeStreamSha256(await store.open(file), bytes, signal)) !== sha256;
+      throw isAltered ? createDamageError(mismatch) : cause;
+    }
+    const message = `${action}: reading ${description}`;
+    throw isCorruptDataError(cause)
+      ? new DamagedBackupError(message, { cause, next })
+      : new VedetteError(message, { cause });
+  } finally {
+    stored.destroy();
+  }
+  if (stored.bytes !== bytes)
+    throw createDamageError(`has ${stored.bytes} bytes, but its manifest records ${bytes}`);
+  if (stored.sha256() !== sha256 || (plainSha256 !== undefined && plain.sha256() !== plainSha256))
+    throw createDamageError(mismatch);
+}
+
+/** Returns true if gunzip, age or a size limit has rejected the data. An error with any other code comes from the local disk. */
 function isCorruptDataError(error: unknown): boolean {
-  const code = getErrorCode(error);
+  const code = getErrorCode(listErrorChain(error).at(-1));
   return code === null || code.startsWith("Z_");
 }
