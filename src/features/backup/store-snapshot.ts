@@ -1,6 +1,7 @@
 import { rm } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { formatOriginName } from "./catalog/backup-ownership.ts";
+import { markBackupFile } from "./catalog/unfinished-backups.ts";
 import { formatTimestampedId, type BackupManifest } from "./backup-manifest.ts";
 import { ChecksumStream, pipeWithCleanup } from "./encoding/checksum-stream.ts";
 import {
@@ -104,6 +105,7 @@ async function storeRdb(
     const id = formatTimestampedId("dump", time, attempt) + idSuffix;
     const file = `${id}.rdb${getEncodingSuffix(packing)}`;
     if (await isStoreNameTaken(request.store, `${id}.json`)) continue;
+    await markBackupFile(request.store, origin, file, "unfinished");
     const plain = new ChecksumStream((done) => {
       if (isSaved()) onProgress({ phase: "storing", done, total: 0, unit: "bytes" });
     });
@@ -111,10 +113,16 @@ async function storeRdb(
     const packed = isCompressedOrEncrypted(packing) ? new ChecksumStream() : plain;
     const stored =
       packed === plain ? plain : pipeWithCleanup(await encodeBackupStream(content, packing), packed);
-    if (!(await request.store.create(file, stored, { cluster, signal }))) {
-      stored.destroy();
-      continue;
+    let isCreated = false;
+    try {
+      isCreated = await request.store.create(file, stored, { cluster, signal });
+    } finally {
+      if (!isCreated) {
+        stored.destroy();
+        await markBackupFile(request.store, origin, file, "finished");
+      }
     }
+    if (!isCreated) continue;
     return {
       id,
       file,

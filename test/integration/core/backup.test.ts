@@ -26,7 +26,7 @@ import { sumKeyCounts, type BackupManifest } from "../../../src/features/backup/
 import { withScratchServer } from "../../../src/features/backup/verification/scratch-server.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
 import { verifyBackups } from "../../../src/features/backup/verify-backups.ts";
-import type { Context } from "../../../src/engine/context.ts";
+import { withTaskLock, type Context } from "../../../src/engine/context.ts";
 import { readHistoryFile } from "../../../src/state/history-file.ts";
 import { connect, type RedisConnection } from "../../../src/redis/connection.ts";
 import type { BinaryInvocation, RedisBinaryName, Runtime } from "../../../src/runtimes/runtime.ts";
@@ -368,10 +368,14 @@ describe("failed and concurrent backups", () => {
   it.each([
     // Poll less often: this phase is slow, and each poll queries every node.
     ["saving", isSaving, 20],
-    ["storing", async () => readdirSync(dir).some((name) => name.startsWith(".tmp-")), 1],
+    [
+      "storing",
+      async () => readdirSync(dir).some((name) => name.startsWith(`.tmp-${cluster.topology.name}`)),
+      1,
+    ],
     ["verifying", async () => listDataFiles().length > 0, 1],
   ] as const)(
-    "lists no incomplete backup, and succeeds on the next run, after being killed while %s",
+    "lists no incomplete backup, prunes its files, and succeeds on the next run, after being killed while %s",
     async (phase, hasReachedPhase, intervalMs) => {
       await (phase === "saving" ? setKeySaveDelay(10_000) : writeLargeValues(40));
       mkdirSync(dir, { recursive: true });
@@ -389,13 +393,21 @@ describe("failed and concurrent backups", () => {
       expect(await exited).toEqual([null, "SIGKILL"]);
       await waitForSavesToFinish();
       await writeLargeValues(0);
-      const leftoverFiles = listDataFiles();
       expect(listBackupFiles().filter((name) => name.endsWith(".json"))).toEqual([]);
       expect((await runVedetteInProcess(cluster.dir, "backup", "list")).out).toContain("no backups");
+      const prune = () => runVedetteInProcess(cluster.dir, "backup", "prune", "--apply", "--yes");
+      // A data file without a manifest may be another cluster's, and the files of a running backup must stay.
+      const foreignFile = "dump-20200101-000000.rdb";
+      writeFileSync(join(dir, foreignFile), "");
+      const before = listBackupFiles();
+      expect((await withTaskLock(cluster.ctx, "backup", prune)).code).toBe(0);
+      expect(listBackupFiles()).toEqual(before);
+      expect((await prune()).code).toBe(0);
+      expect(listBackupFiles()).toEqual([foreignFile]);
       const result = await runVedetteInProcess(cluster.dir, "backup", "--json");
       expect(result.code, result.err).toBe(0);
       const manifest = JSON.parse(result.out) as BackupManifest;
-      expect(listBackupFiles()).toEqual([...leftoverFiles, `${manifest.id}.json`, manifest.file].toSorted());
+      expect(listBackupFiles()).toEqual([foreignFile, `${manifest.id}.json`, manifest.file].toSorted());
       expect(listWorkDirs()).toEqual([]);
     },
   );

@@ -8,6 +8,7 @@ import type { Operation } from "../../../engine/operation.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
 import type { BackupRepository } from "./backup-catalog.ts";
 import { deleteBackups, recheckVerifiedBackupRemains, type BackupDeletionResult } from "./delete-backups.ts";
+import { deleteUnfinishedBackups } from "./unfinished-backups.ts";
 import { pluralize } from "../../../base/units.ts";
 import { listPrunableBackups, type BackupKeepReasons } from "./retention-policy.ts";
 
@@ -29,7 +30,9 @@ export const pruneBackupsOperation: Operation<
   },
   run: async (ctx, { decisions, ...repository }, { toDelete }) => {
     await recheckVerifiedBackupRemains(ctx, repository, toDelete);
-    return { ...(await deleteBackups(ctx, repository.store, toDelete)), decisions };
+    const result = await deleteBackups(ctx, repository.store, toDelete);
+    await deleteUnfinishedBackups(ctx, repository);
+    return { ...result, decisions };
   },
   toJson: ({ decisions, deleted, hidden, failed }) => ({
     ...toRetentionJson(decisions, listPrunableBackups(decisions).length > 0),

@@ -1,0 +1,60 @@
+import { isAbsolute } from "node:path";
+import { classifyError } from "../../../base/errors.ts";
+import { withTaskLock, type Context } from "../../../engine/context.ts";
+import type { BackupOrigin } from "../../../state/backup-origin.ts";
+import { getFileStem, isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
+import type { BackupRepository } from "./backup-catalog.ts";
+import { formatOriginName } from "./backup-ownership.ts";
+
+// A data file gets its manifest only after verification. Without a manifest, it may also be another cluster's running backup,
+// or a good one that has lost its manifest. In a directory, a backup therefore claims its data file with the empty file
+// `unfinished-ORIGIN.FILE`, and pruning deletes only what its own cluster has claimed.
+
+const MARKER_PREFIX = "unfinished-";
+
+const getMarkerName = ({ id }: BackupOrigin, file: string): string => `${MARKER_PREFIX}${id}.${file}`;
+
+/** Records that a backup is about to write `file`, or that it has finished with it. Does nothing in a bucket. */
+export async function markBackupFile(
+  store: BackupStore,
+  origin: BackupOrigin | null,
+  file: string,
+  state: "unfinished" | "finished",
+): Promise<void> {
+  if (origin === null || !isAbsolute(store.location)) return;
+  if (state === "unfinished") await store.replace(getMarkerName(origin, file), "");
+  // Pruning deletes a marker that is left over, so this must not fail the backup or hide its error.
+  else await store.delete(getMarkerName(origin, file)).catch(() => {});
+}
+
+/** Deletes the temporary files and the data files that this cluster's killed backups have left. Does nothing while a backup runs. */
+export async function deleteUnfinishedBackups(
+  ctx: Context,
+  { store, owner }: BackupRepository,
+): Promise<void> {
+  const { origin, cluster } = owner;
+  if (origin === null || !isAbsolute(store.location)) return;
+  const ownPrefix = getMarkerName(origin, "");
+  // The lock would make a backup fail that starts meanwhile, so take it only if needed.
+  if ((await store.list(ownPrefix)).length === 0) return;
+  const deleteFiles = async (): Promise<void> => {
+    await store.prepare(formatOriginName({ cluster, origin }));
+    const markers = (await store.list(MARKER_PREFIX)).map(({ name }) => name);
+    for (const marker of markers.filter((name) => name.startsWith(`${ownPrefix}dump-`))) {
+      const file = marker.slice(ownPrefix.length);
+      const isInUse =
+        markers.some((other) => other !== marker && other.endsWith(`.${file}`)) ||
+        (await isStoreNameTaken(store, `${getFileStem(file)}.json`));
+      // An unreachable host may have the manifest, or a temporary file.
+      if ((await store.isListingComplete?.()) === false) return;
+      if (!isInUse) await store.delete(file);
+      await store.delete(marker);
+      if (!isInUse) ctx.report(`deleted the files of the unfinished backup ${getFileStem(file)}`);
+    }
+  };
+  // On hosts, the lock does not reach a backup on the other side of a partition.
+  if ((await store.isListingComplete?.()) === false) return;
+  await withTaskLock(ctx, "backup", deleteFiles).catch((error: unknown) => {
+    if (classifyError(error) !== "LEASE_HELD") throw error;
+  });
+}
