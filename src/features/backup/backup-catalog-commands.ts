@@ -1,6 +1,7 @@
 import { isAbsolute } from "node:path";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { isInsideDir } from "../../state/state-marker.ts";
+import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
 import { readBackupCatalog, findBackup, includeHiddenBackup } from "./catalog/backup-catalog.ts";
 import { assertBackupsDeleted, deleteBackupsOperation } from "./catalog/delete-backups.ts";
 import { findImportKeepReason } from "./catalog/import-policy.ts";
@@ -54,12 +55,15 @@ export async function runBackupPruneCommand(invocation: Invocation): Promise<num
   // The hosts and pods of a cluster come and go, so their names are no evidence of a copy.
   const ownLocation = RUNTIME_TRAITS[ctx.topology.runtime].spansHosts ? null : owner.origin;
   const isInProject = isAbsolute(store.location) && isInsideDir(store.location, ctx.topology.baseDir);
+  // An error of the store may have kept the last backup from pinning this one.
+  const baselineId = (await ctx.runtime.store.read(KEY_COUNT_BASELINE_RECORD))?.id;
   const decisions = evaluateRetention(backups, ctx.topology.backup.keep, owner).map(
     ({ backup, keepReasons }) => {
       const hasMovedAlong = isInProject && owner.isInHistory(backup);
       const reason =
         findImportKeepReason(backup, evidence, owner.now) ??
-        findLocationKeepReason(backup.origin, ownLocation, hasMovedAlong);
+        findLocationKeepReason(backup.origin, ownLocation, hasMovedAlong) ??
+        (backup.id === baselineId && keepReasons.length === 0 ? "baseline of the key count" : null);
       return { backup, keepReasons: reason === null ? keepReasons : [...keepReasons, reason] };
     },
   );

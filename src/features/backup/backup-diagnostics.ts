@@ -1,6 +1,6 @@
 import type { BackupDiagnostics, BackupDiagnosticsEntry } from "../../cluster/diagnostic-data.ts";
 import { describeError } from "../../base/errors.ts";
-import { findLaterBackupInNewerFormat, readBackupCatalog, isFutureBackup } from "./catalog/backup-catalog.ts";
+import { findLaterUnknownBackup, readBackupCatalog, isFutureBackup } from "./catalog/backup-catalog.ts";
 import { loadBackupOwnerIdentity } from "./catalog/backup-ownership.ts";
 import { hasPassedVerification, type BackupManifest } from "./backup-manifest.ts";
 import { getLongestScheduleInterval } from "./scheduled-backup.ts";
@@ -9,7 +9,7 @@ import type { Context } from "../../engine/context.ts";
 
 /**
  * Finds the newest backup and the newest good backup in the configured backup store. Returns the error
- * message if the store cannot be read, or if the newest backup has a newer format.
+ * message if the store or the newest backup cannot be read.
  */
 export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiagnostics> {
   const { topology, clock } = ctx;
@@ -20,8 +20,8 @@ export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiag
     const all = catalog.backups;
     const backups = all.filter((each) => !isFutureBackup(owner, each));
     const good = backups.find((each) => hasPassedVerification(each));
-    const inNewerFormat = findLaterBackupInNewerFormat(catalog, good);
-    if (inNewerFormat !== undefined) return { error: inNewerFormat.reason };
+    const unknown = findLaterUnknownBackup(catalog, good);
+    if (unknown !== undefined) return { error: unknown.reason };
     return {
       newest: toBackupStatus(backups[0]),
       newestVerified: toBackupStatus(good),

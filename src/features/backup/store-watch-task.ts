@@ -49,6 +49,8 @@ export class BackupStoreWatcher implements SupervisorTask {
     this.checkedAt = observedAt;
     const origin = await runtime.stateDirectory.getOrigin();
     if (origin === null) return;
+    // A store remembers that it has missed a host.
+    if ((await this.store?.isListingComplete?.()) === false) this.store = null;
     this.store ??= await openBackupStore(this.ctx, null, topology.baseDir);
     // An unreachable or outdated host may have the only copy of a backup, or the record of its deletion.
     const isComplete = !unreachableHosts?.size && !outdatedHosts?.size;
@@ -67,7 +69,8 @@ export class BackupStoreWatcher implements SupervisorTask {
     const stored = listStoredBackupIds((await store.list("dump-")).map(({ name }) => name));
     const found = await this.selectOwnBackups(store, before, stored);
     const current = await runtime.store.read(BACKUP_INVENTORY_RECORD);
-    const missing = isComplete ? listMissingBackups(select(current), stored) : [];
+    const hasSeenAll = isComplete && (await store.isListingComplete?.()) !== false;
+    const missing = hasSeenAll ? listMissingBackups(select(current), stored) : [];
     // While files keep disappearing, the report waits, so that one cleanup is one incident.
     const vanished = isDeepStrictEqual(missing, this.suspected) ? missing : [];
     this.suspected = missing;

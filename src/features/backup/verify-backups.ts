@@ -7,7 +7,7 @@ import {
   type BackupManifest,
   type BackupVerification,
 } from "./backup-manifest.ts";
-import type { BackupStore } from "./store/backup-store.ts";
+import { isStoreOutage, type BackupStore } from "./store/backup-store.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import { DamagedBackupError, fetchRdb, type FetchRdbRequest } from "./verification/fetch-rdb.ts";
 import { verifyRdb } from "./verification/verify-rdb.ts";
@@ -26,7 +26,7 @@ export interface VerifyBackupsRequest {
  * Verifies backups one at a time, records each result in the manifest, and returns the updated manifests.
  *
  * If one of several backups cannot be checked, the error is reported, that backup is returned as unverified,
- * and the others are still verified.
+ * and the others are still verified. An outage of the store ends the run.
  */
 export async function verifyBackups(
   ctx: Context,
@@ -44,7 +44,7 @@ export async function verifyBackups(
       try {
         results.push(await withPrivateTempDir(ctx.topology, "backup", verify));
       } catch (error) {
-        if (signal.aborted || backups.length === 1) throw error;
+        if (signal.aborted || backups.length === 1 || isStoreOutage(error)) throw error;
         ctx.report(describeError(error));
         results.push({ ...manifest, verified: null });
       }
@@ -66,7 +66,9 @@ async function verifyStored(
   const verified = { ...result, digest: manifest.verified?.digest ?? result.digest };
   const updated: BackupManifest = { ...manifest, verified };
   signal.throwIfAborted();
-  await store.replace(`${manifest.id}.json`, serializeManifest(updated));
+  // An unreachable host may have an intact copy.
+  if (verified.ok || (await store.isListingComplete?.()) !== false)
+    await store.replace(`${manifest.id}.json`, serializeManifest(updated));
   ctx.report(`${action}: ${verified.ok ? "verified" : verified.problems.join("; ")}`);
   return updated;
 }

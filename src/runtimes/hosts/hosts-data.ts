@@ -67,6 +67,7 @@ export function listBackupHosts(
         // Every access to the store starts with a listing, so a lost host must not delay it.
         list: async (names) => getHost(id).callQuickly((api) => api.backups.list(names)),
         listStems: async (prefix) => getHost(id).callQuickly((api) => api.backups.listStems(prefix)),
+        getStemChecksums: async () => getHost(id).callQuickly((api) => api.backups.getStemChecksums()),
         prepare: async (...args) => getBackups().prepare(...args),
         getFreeBytes: async () => getBackups().getFreeBytes(),
         read: async (...args) => getBackups().read(...args),

@@ -22,6 +22,11 @@ export interface HostBackupFiles {
   list(names?: string | readonly string[]): Promise<BackupFileCopy[]>;
   /** Lists the distinct stems of the files with a prefix, and separately those of the tombstones. */
   listStems(prefix: string): Promise<{ files: string[]; tombstones: string[] }>;
+  /**
+   * Returns a checksum for each stem, which is the same on hosts that have the same files and the same version of its manifest.
+   * It is null if the stem has a tombstone.
+   */
+  getStemChecksums(): Promise<[stem: string, checksum: number | null][]>;
   read(name: string, maxBytes?: number): Promise<string | null>;
   open(name: string): Promise<Readable>;
   create(name: string, version: number, cluster: string, content: Readable): Promise<boolean>;

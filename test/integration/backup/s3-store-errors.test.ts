@@ -1,9 +1,20 @@
 import { createHash } from "node:crypto";
-import { createServer as createHttpServer } from "node:http";
-import { createServer, type Server, type Socket } from "node:net";
+import { once } from "node:events";
+import { createServer as createHttpServer, type ServerResponse } from "node:http";
+import { createServer, type Server, type AddressInfo, type Socket } from "node:net";
 import { pipeline, Readable } from "node:stream";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { buffer } from "node:stream/consumers";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { describeError } from "../../../src/base/errors.ts";
+import { findBackup, readBackupCatalog } from "../../../src/features/backup/catalog/backup-catalog.ts";
+import type { BackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
+import {
+  isStoreError,
+  isStoreOutage,
+  StoreFileMissingError,
+  type BackupStore,
+} from "../../../src/features/backup/store/backup-store.ts";
+import { createManifestFixture } from "../../support/backup-manifest.ts";
 import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
 import {
   TEST_BUCKET,
@@ -148,5 +159,111 @@ describe("S3 store without a working bucket", () => {
       expect(error.message).toContain(`the bucket ${TEST_BUCKET} is in the region eu-west-1`);
       expect(error.next).toContain("AWS_REGION=eu-west-1");
     });
+  });
+});
+
+describe("S3 store with a mock bucket", () => {
+  type Reply = (response: ServerResponse, url: URL) => void;
+  const replyWithError =
+    (status: number, code: string): Reply =>
+    (response) =>
+      response.writeHead(status).end(code === "" ? "" : `<Error><Code>${code}</Code></Error>`);
+
+  /** Opens a store on a server that answers every request with `reply`. Also returns the methods of the requests. */
+  async function openMockStore(reply: Reply): Promise<{ store: BackupStore; methods: string[] }> {
+    const methods: string[] = [];
+    const server = createHttpServer((request, response) => {
+      methods.push(request.method ?? "");
+      request.resume().on("end", () => reply(response, new URL(request.url ?? "", "http://mock")));
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => server.close().closeAllConnections());
+    const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    return { store: await openS3Store(createS3Settings({ endpoint })), methods };
+  }
+
+  const backups = ["dump-1", "dump-2"].map((id) => createManifestFixture(id));
+  const owner: BackupOwnerIdentity = {
+    cluster: "mymaster",
+    origin: null,
+    imported: [],
+    isInHistory: () => true,
+    now: Date.now(),
+  };
+
+  /** Opens a store with two backups, which answers a request for the newer manifest with `replyForNewest`. */
+  async function openWithBackups(replyForNewest: Reply): Promise<BackupStore> {
+    const contents = backups.flatMap(({ id, file, bytes }) =>
+      [`${id}.json`, file].map(
+        (name) => `<Contents><Key>redis/shop/${name}</Key><Size>${bytes}</Size></Contents>`,
+      ),
+    );
+    const { store } = await openMockStore((response, url) => {
+      if (url.pathname.endsWith("dump-2.json")) replyForNewest(response, url);
+      else if (url.pathname.endsWith("dump-1.json")) response.end(JSON.stringify(backups[0]));
+      else if (url.searchParams.get("prefix") !== "redis/shop/dump-")
+        replyWithError(400, "ListsTheArchive")(response, url);
+      else response.end(`<ListBucketResult>${contents.join("")}</ListBucketResult>`);
+    });
+    return store;
+  }
+
+  test.each([
+    [500, "InternalError"],
+    [503, "SlowDown"],
+    [429, ""],
+    [400, "ExpiredToken"],
+    [403, "InvalidAccessKeyId"],
+    [404, ""],
+  ])("fails instead of skipping a manifest after the reply %i %s", async (status, code) => {
+    const store = await openWithBackups(replyWithError(status, code));
+    await expect(readBackupCatalog(store, owner)).rejects.toSatisfy(isStoreOutage);
+    await expect(store.open("dump-2.json")).rejects.toSatisfy(isStoreOutage);
+  });
+
+  test.each(["AccessDenied", "InvalidObjectState"])(
+    "lists the other backups after %s for the newest one, but refuses `latest`",
+    async (code) => {
+      const store = await openWithBackups(replyWithError(403, code));
+      expect(await readBackupCatalog(store, owner)).toMatchObject({
+        backups: [{ id: "dump-1" }],
+        unreadable: [{ id: "dump-2", isStoreError: true }],
+      });
+      await expect(findBackup({ store, owner }, "latest", "restoring")).rejects.toSatisfy(isStoreError);
+    },
+  );
+
+  test("reports a missing file only after NoSuchKey, and a broken download as a store error", async () => {
+    const missing = await openWithBackups(replyWithError(404, "NoSuchKey"));
+    await expect(missing.open("dump-2.json")).rejects.toBeInstanceOf(StoreFileMissingError);
+    const broken = await openWithBackups((response) =>
+      response.writeHead(200, { "content-length": 100 }).write("{", () => response.destroy()),
+    );
+    await expect(broken.open("dump-2.json").then(buffer)).rejects.toSatisfy(isStoreOutage);
+    await expect(readBackupCatalog(broken, owner)).rejects.toSatisfy(isStoreOutage);
+  });
+
+  test("stores a small file with one request if the caller owns the name", async () => {
+    const { store, methods } = await openMockStore((response) => response.end());
+    await store.create("a.aof", Readable.from([Buffer.from("x")]), {
+      ...BACKUP_CREATE_OPTIONS,
+      mayReplace: true,
+    });
+    expect(methods).toEqual(["PUT"]);
+  });
+
+  test("lists stems without the server's continuation token, which MinIO repeats within a large chain", async () => {
+    const keys = ["chain-1.1.aof", "chain-1.2.aof", "chain-1.json", "chain-2.json"].map(
+      (name) => `redis/shop/${name}`,
+    );
+    const { store, methods } = await openMockStore((response, { searchParams }) => {
+      const key = keys.find((each) => each > (searchParams.get("start-after") ?? ""));
+      const page = `<IsTruncated>true</IsTruncated><NextContinuationToken>x</NextContinuationToken><Contents><Key>${key}</Key></Contents>`;
+      response.end(
+        `<ListBucketResult>${key === undefined ? "<IsTruncated>false</IsTruncated>" : page}</ListBucketResult>`,
+      );
+    });
+    expect(await store.listStems("chain-")).toEqual(["chain-1", "chain-2"]);
+    expect(methods).toHaveLength(3);
   });
 });

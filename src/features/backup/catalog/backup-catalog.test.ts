@@ -75,6 +75,7 @@ describe("backup catalog", () => {
       backups: [newer, older],
       others: [other],
       unreadable: [{ id: "dump-8", reason: "dump-8.json: the manifest is corrupted", isNewerFormat: false }],
+      withoutData: [createOwnBackup("dump-4")],
       orphanedFiles: ["dump-9.rdb", "dump-copy.json"],
       hidden: new Set(),
     });
@@ -92,6 +93,7 @@ describe("backup catalog", () => {
       backups: [],
       others: [],
       unreadable: [],
+      withoutData: [],
       orphanedFiles: [],
       hidden: new Set(),
     });
@@ -178,21 +180,23 @@ describe("backup catalog", () => {
     const reason = "S3 says InvalidObjectState";
     const read = (name: string) =>
       name === "dump-3.json"
-        ? Promise.reject(new VedetteError(`reading ${name} (${store.location}): ${reason}`))
+        ? Promise.reject(
+            new StoreAccessError(`reading ${name} (${store.location}): ${reason}`, { isRefusal: true }),
+          )
         : DirectoryBackupStore.prototype.read.call(store, name);
     const archived = Object.assign(Object.create(store) as DirectoryBackupStore, { read });
     const { backups, unreadable, orphanedFiles } = await readBackupCatalog(archived, createOwner());
     expect(backups.map(({ id }) => id)).toEqual(["dump-2", "dump-1"]);
     expect([unreadable, orphanedFiles]).toEqual([
-      [{ id: "dump-3", reason: `dump-3.json: ${reason}`, isNewerFormat: false }],
+      [{ id: "dump-3", reason: `dump-3.json: ${reason}`, isNewerFormat: false, isStoreError: true }],
       [],
     ]);
-    expect((await findBackup({ store: archived, owner: createOwner() }, "latest", "restoring")).id).toBe(
-      "dump-2",
-    );
-    await expect(
-      findBackup({ store: archived, owner: createOwner() }, "dump-3", "restoring"),
-    ).rejects.toThrow(/dump-3 in .* is unreadable: dump-3.json: S3 says/);
+    const find = (id: string) => findBackup({ store: archived, owner: createOwner() }, id, "restoring");
+    expect((await find("dump-2")).id).toBe("dump-2");
+    for (const id of ["latest", "dump-3"])
+      await expect(find(id)).rejects.toThrow(/cannot read dump-3 in .*: dump-3.json: S3 says/);
+    await storeBackups(createOwnBackup("dump-4"));
+    expect((await find("latest")).id).toBe("dump-4");
     const unreachable = Object.assign(Object.create(store) as DirectoryBackupStore, {
       read: () => Promise.reject(new StoreAccessError("reading")),
     });

@@ -6,7 +6,12 @@ import {
   parseBackupManifest,
   type BackupManifest,
 } from "../backup-manifest.ts";
-import { MAX_MANIFEST_BYTES, tryIncludeHiddenBackups, type BackupStore } from "../store/backup-store.ts";
+import {
+  MAX_MANIFEST_BYTES,
+  StoreAccessError,
+  tryIncludeHiddenBackups,
+  type BackupStore,
+} from "../store/backup-store.ts";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { readManifests, type UnreadableManifest } from "./read-manifests.ts";
 import {
@@ -25,6 +30,8 @@ export interface BackupCatalog {
   others: BackupManifest[];
   /** Backups whose manifest cannot be read, so their owner is unknown. */
   unreadable: UnreadableManifest[];
+  /** Backups of any cluster that have a manifest but no data file. */
+  withoutData: BackupManifest[];
   /** Names of files that belong to no backup, such as a data file without a manifest. */
   orphanedFiles: string[];
   /**
@@ -48,7 +55,7 @@ export async function readBackupCatalog(
   store: BackupStore,
   owner: BackupOwnerIdentity,
 ): Promise<BackupCatalog> {
-  const files = await store.list();
+  const files = await store.list("dump-");
   const sizes = new Map(files.map(({ name, bytes }) => [name, bytes]));
   const kind = { name: "dump", maxBytes: MAX_MANIFEST_BYTES, parse: parseBackupManifest };
   const { found, unreadable } = await readManifests(store, files, kind);
@@ -64,9 +71,7 @@ export async function readBackupCatalog(
       .filter(({ id, file }) => hiddenFiles.has(`${id}.json`) || hiddenFiles.has(file))
       .map(({ id }) => id),
   );
-  const strays = files
-    .map(({ name }) => name)
-    .filter((name) => name.startsWith("dump-") && !hiddenFiles.has(name) && !isUsed(name));
+  const strays = files.map(({ name }) => name).filter((name) => !hiddenFiles.has(name) && !isUsed(name));
   const futureDated = new Set(complete.filter((backup) => isFutureBackup(owner, backup)));
   const newestFirst = complete.toSorted(
     (a, b) =>
@@ -81,6 +86,7 @@ export async function readBackupCatalog(
     backups: [...own],
     others: newestFirst.filter((backup) => !own.has(backup)),
     unreadable,
+    withoutData: found.filter(({ file }) => !sizes.has(file)),
     orphanedFiles: strays,
     hidden,
   };
@@ -132,7 +138,7 @@ export async function findBackup(
  * is a hidden backup only if no verified one is visible.
  *
  * @throws VedetteError if there is no such backup; the message describes the available ones. Also if the backup has a
- *   newer format, or if the latest one may have.
+ *   newer format or the store refuses it, or if such a backup may be the latest one.
  */
 export function selectBackup(
   repository: BackupRepository,
@@ -150,15 +156,26 @@ export function selectBackup(
       ? (verifiedBackups.find((backup) => !hidden.has(backup.id)) ?? verifiedBackups[0])
       : [...backups, ...others].find((backup) => backup.id === id);
   const unreadableMatch =
-    id === "latest"
-      ? findLaterBackupInNewerFormat(catalog, found)
-      : unreadable.find((entry) => entry.id === id);
+    id === "latest" ? findLaterUnknownBackup(catalog, found) : unreadable.find((entry) => entry.id === id);
   if (unreadableMatch?.isNewerFormat === true)
     throw createRefusalError(
       `${action}: cannot read ${unreadableMatch.id} in ${store.location}: ${unreadableMatch.reason}`,
       advise`upgrade Vedette to the version that wrote it, or pass the ID of another backup from ${vedette`backup list`}`,
     );
+  if (unreadableMatch?.isStoreError === true)
+    throw new StoreAccessError(
+      `${action}: cannot read ${unreadableMatch.id} in ${store.location}: ${unreadableMatch.reason}`,
+      {
+        isRefusal: true,
+        next: advise`make that file readable, or pass the ID of another backup from ${vedette`backup list`}`,
+      },
+    );
   if (found !== undefined) return found;
+  const withoutData = catalog.withoutData.find((backup) => backup.id === id);
+  if (withoutData !== undefined)
+    throw new VedetteError(`${action}: cannot find its data file ${withoutData.file} in ${store.location}`, {
+      next: advise`run ${vedette`backup list`} to choose another backup`,
+    });
   if (unreadableMatch !== undefined)
     throw new VedetteError(`${action}: ${id} in ${store.location} is unreadable: ${unreadableMatch.reason}`, {
       next: advise`run ${vedette`backup list`} to choose another backup; if only the manifest is damaged, pass the path of the backup's data file to ${vedette`restore`}`,
@@ -171,14 +188,16 @@ export function selectBackup(
 }
 
 /**
- * Returns the last backup in a newer format, unless `backup` was created after it. Only the time in its ID is known, so
- * it may belong to another cluster.
+ * Returns the last backup that may be intact although its manifest cannot be read, unless `backup` was created after it.
+ * Only the time in its ID is known, so it may belong to another cluster.
  */
-export function findLaterBackupInNewerFormat(
+export function findLaterUnknownBackup(
   { unreadable }: BackupCatalog,
   backup: BackupManifest | undefined,
 ): UnreadableManifest | undefined {
-  return unreadable.find(({ id, isNewerFormat }) => isNewerFormat && id > (backup?.id ?? ""));
+  return unreadable.find(
+    ({ id, isNewerFormat, isStoreError }) => (isNewerFormat || isStoreError) && id > (backup?.id ?? ""),
+  );
 }
 
 /**
@@ -240,6 +259,11 @@ function describeAlternatives(
       next: advise`run ${vedette`backup list`}; the newest backup is ${backups[0].id}${caveat}`,
     };
   }
+  if (owner.source !== undefined)
+    return {
+      detail: "",
+      next: advise`run ${vedette`backup list --from-cluster ${formatOriginName(owner.source)}`} to see what the store has of that cluster`,
+    };
   const [last, ...more] = groupBackupsByOriginCluster(
     others.filter((backup) => backup.cluster === cluster).map(getBackupOwnershipFields),
   );
@@ -247,12 +271,12 @@ function describeAlternatives(
   if (last !== undefined && more.length > 0)
     return {
       detail: `; the backups there belong to ${more.length + 1} other clusters with the same name`,
-      next: advise`run ${vedette`backup list`} to see where each ran, and then ${vedette`restore ID`} with the newest backup of the one that you want`,
+      next: advise`run ${vedette`backup list`} to see where each ran, and then ${vedette`restore latest --from-cluster NAME`} for the one that you want`,
     };
   if (last !== undefined)
     return {
       detail: `; the backups there belong to another cluster with the same name, ${describeForeignOrigin(last)}`,
-      next: advise`run ${vedette`restore ${last.newest.id}`} to restore from that cluster anyway, or ${vedette`backup import ${last.name}`} if this cluster replaces it`,
+      next: advise`run ${vedette`restore latest --from-cluster ${last.name}`} to restore from that cluster`,
     };
   if (unreadable[0] === undefined) return { detail: "", next: advise`run ${vedette`backup`} to create one` };
   return {

@@ -1,6 +1,12 @@
 import { describeError } from "../../../base/errors.ts";
 import { NewerManifestError } from "../backup-manifest.ts";
-import { isStoreOutage, type BackupStore, type BackupStoreFile } from "../store/backup-store.ts";
+import {
+  isStoreError,
+  isStoreOutage,
+  StoreAccessError,
+  type BackupStore,
+  type BackupStoreFile,
+} from "../store/backup-store.ts";
 
 /** The number of manifests that are read concurrently. */
 const READ_CONCURRENCY = 8;
@@ -13,6 +19,8 @@ export interface UnreadableManifest {
   reason: string;
   /** True if a later version of Vedette wrote it. It is then not damaged. */
   isNewerFormat: boolean;
+  /** Set if the store did not deliver it, for example because of its permissions. It is then not known to be damaged. */
+  isStoreError?: true;
 }
 
 export interface ManifestReadResult<T> {
@@ -33,7 +41,7 @@ interface ManifestKind<T> {
  * Reads and parses the manifests among a store's files. An unreadable manifest, such as one in an archival
  * storage class, is listed separately and does not affect the others.
  *
- * @throws VedetteError if the store is unreachable
+ * @throws VedetteError if the store fails for a reason that does not concern one file; see `isStoreOutage`
  */
 export async function readManifests<T extends { id: string }>(
   store: BackupStore,
@@ -48,6 +56,10 @@ export async function readManifests<T extends { id: string }>(
     const readOne = async (id: string) => {
       try {
         const text = await store.read(`${id}.json`, maxBytes);
+        if (text === null && (await store.isListingComplete?.()) === false)
+          throw new StoreAccessError(`reading ${store.location}: no reachable host has the file`, {
+            isRefusal: true,
+          });
         if (text === null) return; // deleted since it was listed
         const manifest = parse(text);
         // Ignore a copy under another name. Deleting the copy would delete the original's files.
@@ -58,6 +70,7 @@ export async function readManifests<T extends { id: string }>(
           id,
           reason: `${id}.json: ${extractReason(error, store.location)}`,
           isNewerFormat: error instanceof NewerManifestError,
+          ...(isStoreError(error) && { isStoreError: true }),
         });
       }
     };
