@@ -240,7 +240,7 @@ describe("backup catalog", () => {
       message: expect.stringMatching(
         /no verified backup for cluster mymaster; the backups there belong to another cluster.*mymaster-bbbbbbbb .in \/srv\/bbbbbbbb on db-1/,
       ),
-      next: expect.stringMatching(/vedette restore dump-2` .*vedette backup import mymaster-bbbbbbbb/),
+      next: expect.stringMatching(/vedette restore latest --from-cluster mymaster-bbbbbbbb/),
     });
     await storeBackups(createOwnBackup("dump-1"));
     expect((await findBackup({ store, owner: createOwner() }, "latest", "restoring")).id).toBe("dump-1");
