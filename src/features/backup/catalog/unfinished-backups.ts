@@ -54,7 +54,8 @@ export async function deleteUnfinishedBackups(
   };
   // On hosts, the lock does not reach a backup on the other side of a partition.
   if ((await store.isListingComplete?.()) === false) return;
+  if (await ctx.runtime.store.isLocked("backup")) return;
   await withTaskLock(ctx, "backup", deleteFiles).catch((error: unknown) => {
-    if (classifyError(error) !== "LEASE_HELD") throw error;
+    if (classifyError(error) !== "LEASE_HELD") throw error; // a backup runs on another host
   });
 }
