@@ -18,7 +18,7 @@ import type { BackupProgress } from "./rdb-snapshot.ts";
 import { getReservedBytes } from "./store/store-space.ts";
 import { noteNewBackup } from "./catalog/backup-inventory.ts";
 import { assertStorePresent } from "./catalog/missing-store.ts";
-import { markBackupFile } from "./catalog/unfinished-backups.ts";
+import { releaseBackupFile } from "./catalog/unfinished-backups.ts";
 import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
@@ -127,7 +127,7 @@ async function takeVerifiedBackup(
       if (attempt >= MAX_SNAPSHOT_ATTEMPTS) throw createManifestNameTakenError(job, manifest);
     } finally {
       if (!isComplete) await request.store.delete(saved.stored.file);
-      await markBackupFile(request.store, job.origin, saved.stored.file, "finished");
+      await releaseBackupFile(request.store, job.origin, saved.stored.file);
       await rm(job.rdb, { force: true });
     }
   }

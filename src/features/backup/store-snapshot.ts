@@ -1,7 +1,7 @@
 import { rm } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { formatOriginName } from "./catalog/backup-ownership.ts";
-import { markBackupFile } from "./catalog/unfinished-backups.ts";
+import { claimBackupFile, releaseBackupFile } from "./catalog/unfinished-backups.ts";
 import { formatTimestampedId, type BackupManifest } from "./backup-manifest.ts";
 import { ChecksumStream, pipeWithCleanup } from "./encoding/checksum-stream.ts";
 import {
@@ -105,7 +105,7 @@ async function storeRdb(
     const id = formatTimestampedId("dump", time, attempt) + idSuffix;
     const file = `${id}.rdb${getEncodingSuffix(packing)}`;
     if (await isStoreNameTaken(request.store, `${id}.json`)) continue;
-    await markBackupFile(request.store, origin, file, "unfinished");
+    await claimBackupFile(request.store, origin, file, { cluster, signal });
     const plain = new ChecksumStream((done) => {
       if (isSaved()) onProgress({ phase: "storing", done, total: 0, unit: "bytes" });
     });
@@ -119,7 +119,7 @@ async function storeRdb(
     } finally {
       if (!isCreated) {
         stored.destroy();
-        await markBackupFile(request.store, origin, file, "finished");
+        await releaseBackupFile(request.store, origin, file);
       }
     }
     if (!isCreated) continue;

@@ -363,16 +363,13 @@ describe("failed and concurrent backups", () => {
     await writeLargeValues(0);
   });
 
+  const hasFile = (prefix: string) => readdirSync(dir).some((name) => name.startsWith(prefix));
   const listDataFiles = () =>
     listBackupFiles().filter((name) => name.startsWith("dump-") && !name.endsWith(".json"));
   it.each([
     // Poll less often: this phase is slow, and each poll queries every node.
-    ["saving", isSaving, 20],
-    [
-      "storing",
-      async () => readdirSync(dir).some((name) => name.startsWith(`.tmp-${cluster.topology.name}`)),
-      1,
-    ],
+    ["saving", async () => hasFile("unfinished-") && (await isSaving()), 20],
+    ["storing", async () => hasFile("unfinished-") && hasFile(".tmp-"), 1],
     ["verifying", async () => listDataFiles().length > 0, 1],
   ] as const)(
     "lists no incomplete backup, prunes its files, and succeeds on the next run, after being killed while %s",

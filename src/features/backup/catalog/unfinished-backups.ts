@@ -1,8 +1,14 @@
 import { isAbsolute } from "node:path";
+import { Readable } from "node:stream";
 import { classifyError } from "../../../base/errors.ts";
 import { withTaskLock, type Context } from "../../../engine/context.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
-import { getFileStem, isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
+import {
+  getFileStem,
+  isStoreNameTaken,
+  type BackupStore,
+  type BackupStoreWriteOptions,
+} from "../store/backup-store.ts";
 import type { BackupRepository } from "./backup-catalog.ts";
 import { formatOriginName } from "./backup-ownership.ts";
 
@@ -14,17 +20,25 @@ const MARKER_PREFIX = "unfinished-";
 
 const getMarkerName = ({ id }: BackupOrigin, file: string): string => `${MARKER_PREFIX}${id}.${file}`;
 
-/** Records that a backup is about to write `file`, or that it has finished with it. Does nothing in a bucket. */
-export async function markBackupFile(
+/** Records that a backup is about to write `file`. Does nothing in a bucket. */
+export async function claimBackupFile(
   store: BackupStore,
   origin: BackupOrigin | null,
   file: string,
-  state: "unfinished" | "finished",
+  options: BackupStoreWriteOptions,
 ): Promise<void> {
-  if (origin === null || !isAbsolute(store.location)) return;
-  if (state === "unfinished") await store.replace(getMarkerName(origin, file), "");
-  // Pruning deletes a marker that is left over, so this must not fail the backup or hide its error.
-  else await store.delete(getMarkerName(origin, file)).catch(() => {});
+  if (origin !== null && isAbsolute(store.location))
+    await store.create(getMarkerName(origin, file), Readable.from([]), options);
+}
+
+/** Deletes the marker of `claimBackupFile`. Never throws, because pruning deletes a marker that is left over. */
+export async function releaseBackupFile(
+  store: BackupStore,
+  origin: BackupOrigin | null,
+  file: string,
+): Promise<void> {
+  if (origin !== null && isAbsolute(store.location))
+    await store.delete(getMarkerName(origin, file)).catch(() => {});
 }
 
 /** Deletes the temporary files and the data files that this cluster's killed backups have left. Does nothing while a backup runs. */
