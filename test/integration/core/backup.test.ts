@@ -24,6 +24,7 @@ import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/ba
 import type { BackupRequest } from "../../../src/features/backup/store-snapshot.ts";
 import { sumKeyCounts, type BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
 import { withScratchServer } from "../../../src/features/backup/verification/scratch-server.ts";
+import { StoreAccessError } from "../../../src/features/backup/store/backup-store.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
 import { verifyBackups } from "../../../src/features/backup/verify-backups.ts";
 import { withTaskLock, type Context } from "../../../src/engine/context.ts";
@@ -711,6 +712,16 @@ describe("backup commands", () => {
     expect((await run("flush-all", "--yes")).code).toBe(0);
     await backUp();
     expect(await listKinds()).toEqual([]);
+  });
+
+  it("does not prune the previous backup if a store error kept the next one from comparing their key counts", async () => {
+    const previous = await takeBackup(cluster.ctx, neverAborted, { isScheduled: true });
+    const store = Object.assign(createStore(), {
+      list: () => Promise.reject(new StoreAccessError("SlowDown")),
+    });
+    await takeBackup(cluster.ctx, neverAborted, { store, isScheduled: true, allowsNewStore: true });
+    expect((await run("backup", "prune", "--apply", "--yes")).code).toBe(0);
+    expect(listBackupFiles()).toContain(previous.file);
   });
 
   it("pins the last backup before a FLUSHALL until that incident is acknowledged, and refuses an ambiguous `latest`", async () => {
