@@ -6,7 +6,7 @@ import { runVedetteAsync } from "./cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "./live-cluster.ts";
 import { waitFor } from "./wait-timeout.ts";
 
-// The steps of "Recover a lost cluster" in docs/guides/disaster-recovery.md, for any runtime.
+// The recovery of a lost cluster's data, for any runtime.
 
 /** Runs `vedette` for one cluster and returns its trimmed stdout. Throws with its stderr if it fails. */
 export type VedetteRunner = (...args: string[]) => Promise<string>;
@@ -71,13 +71,16 @@ export async function recoverAfterStart(run: VedetteRunner): Promise<void> {
   await run("backup");
   const { name, time } = await findLostCluster(run);
   await expect(run("restore", "--to-time", time, "--yes")).rejects.toThrow(`--from-cluster ${name}`);
+  await expect(run("restore", "--to-time", "latest", "--yes")).rejects.toThrow("unclear which cluster");
+  await run("backup", "verify", "--all", "--from-cluster", name);
+  await run("restore", "--to-time", "latest", "--from-cluster", name, "--yes");
+  await checkAndCommit(run);
   await run("backup", "import", name, "--yes");
   const listing = await run("backup", "list");
   expect(listing).toContain(`${time} (${name}, imported)`);
   expect(listing).toMatch(/Z \(\S+, this cluster\)/);
   await expect(run("restore", "latest", "--yes")).rejects.toThrow("the choice of backup is ambiguous");
-  await run("restore", "--to-time", time, "--yes");
-  await checkAndCommit(run);
+  expect(await run("restore", "--to-time", time, "--inspect", "--", "GET", "order")).toBe("archived");
 }
 
 /**
