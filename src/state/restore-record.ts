@@ -60,7 +60,7 @@ const restoreRecordSchema = z.object({
   source: z.string(),
   /** The backup store, as the operator specifies it. Null for a file. */
   storeLocation: z.string().nullable(),
-  /** The cluster that `--from-cluster` has selected, so that `--resume` reads the same archive. */
+  /** The other cluster that the data comes from. `--resume` reads the same one. */
   fromCluster: z.string().optional(),
   phase: z.enum(RESTORE_PHASES),
   /** The start time of the restore (Unix ms), which also identifies the data that was set aside. */

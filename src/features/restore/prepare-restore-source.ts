@@ -10,11 +10,16 @@ import { getMemoryInfo } from "../../redis/info.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import {
   countVolatileKeys,
+  getBackupOwnershipFields,
   sumKeyCounts,
   type BackupManifest,
   type KeyCounts,
 } from "../backup/backup-manifest.ts";
-import { formatOriginName } from "../backup/catalog/backup-ownership.ts";
+import {
+  formatOriginName,
+  isBackupOwnedBy,
+  loadBackupOwnerIdentity,
+} from "../backup/catalog/backup-ownership.ts";
 import { parseKeyCounts } from "../backup/rdb-snapshot.ts";
 import { computeLoadFingerprint } from "../backup/verification/load-fingerprint.ts";
 import { verifyRdb } from "../backup/verification/verify-rdb.ts";
@@ -48,14 +53,26 @@ export async function prepareRestoreSource(request: RestoreSourceRequest): Promi
   const expiredCount = await checkRdbIntegrity(request, data.rdb);
   const updatedCounts =
     expiredCount > 0 && request.keepExpired ? await persistExpiredKeys(request, data) : {};
+  const fromCluster = await findOtherSourceCluster(request, manifest);
   return {
     ...data,
     ...updatedCounts,
     ...(warnings.length > 0 && { warnings }),
     serverVersion: server.version,
     expired: expiredCount,
-    ...(request.owner.source && { fromCluster: formatOriginName(request.owner.source) }),
+    ...(fromCluster !== null && { fromCluster }),
   };
+}
+
+/** Returns the name of the cluster that `--from-cluster` has selected, or that owns the backup if the target does not. */
+async function findOtherSourceCluster(
+  { ctx, owner }: RestoreSourceRequest,
+  manifest: BackupManifest | null,
+): Promise<string | null> {
+  if (owner.source !== undefined) return formatOriginName(owner.source);
+  if (manifest === null) return null;
+  const isOwn = isBackupOwnedBy(await loadBackupOwnerIdentity(ctx), getBackupOwnershipFields(manifest));
+  return isOwn ? null : formatOriginName(manifest);
 }
 
 type RdbContents = Omit<FetchedRestoreData, "source" | "storeLocation" | "rdb" | "warnings">;

@@ -40,7 +40,7 @@ export interface RestoreSource extends FetchedRestoreData {
   serverVersion: string | null;
   /** Number of keys that have expired since the data was written. */
   expired: number;
-  /** The full name of the cluster that `--from-cluster` has selected. */
+  /** The full name of the cluster that the data comes from, if that is another one. */
   fromCluster?: string;
 }
 

@@ -327,13 +327,14 @@ export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob
 
 /**
  * Returns the key count baseline after a restore. It refers to the restored backup, which still has the keys
- * if they are lost again before the next backup.
+ * if they are lost again before the next backup. It never refers to another cluster's backup, because the supervisor
+ * would then count that store as its own and write to it.
  */
 function buildKeyCountBaseline(
-  { source: id, storeLocation, keys, expires }: RestoreRecord,
+  { source: id, storeLocation, fromCluster, keys, expires }: RestoreRecord,
   now: number,
 ): KeyCountBaseline {
-  const isBackup = storeLocation !== null && id.startsWith("dump-");
+  const isBackup = storeLocation !== null && fromCluster === undefined && id.startsWith("dump-");
   return isBackup
     ? { ...createEmptyKeyCountBaseline(now), id, location: storeLocation, keys, expires }
     : createEmptyKeyCountBaseline(now);

@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
 import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
+import { KEY_COUNT_BASELINE_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import {
@@ -87,6 +88,11 @@ it("lists, verifies and restores another cluster's data without an import, and c
   await run("down");
   await run("restore", "--resume");
   expect(await readOrder()).toBe("archived");
+  await run("restore", "--commit", "--yes");
+  expect(await run("restore", lost.id, "--dry-run")).toContain(`${lost.id} of ${lost.name}`);
+  await run("restore", lost.id, "--yes");
+  // A baseline in that store would make the supervisor save its heartbeat and credentials there.
+  expect(await cluster.runtime.store.read(KEY_COUNT_BASELINE_RECORD)).toMatchObject({ location: "" });
   expect(digestStore(store)).toEqual(before);
 });
 
