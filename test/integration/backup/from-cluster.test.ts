@@ -21,6 +21,7 @@ import {
   stubAwsCredentials,
   TEST_BUCKET,
 } from "../../support/s3-fixtures.ts";
+import { S3Proxy } from "../../support/s3-proxy.ts";
 import { digestStore } from "../../support/store-digest.ts";
 import { startSwift } from "../../support/swift-server.ts";
 import { ARCHIVE_SETTINGS, createRunner, prepareLostCluster } from "../../support/lost-cluster.ts";
@@ -56,6 +57,23 @@ function createDir(yaml?: string): string {
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
   if (yaml !== undefined) writeFileSync(join(dir, "vedette.yaml"), yaml);
   return dir;
+}
+
+/** Copies the store to a bucket that refuses every write, and points the environment to it. */
+async function createReadOnlyBucket(): Promise<{ location: string }> {
+  const swift = await startSwift();
+  onTestFinished(() => swift.stop());
+  stubAwsCredentials();
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await swift.createBucket(TEST_BUCKET);
+  const bucket = await openS3Store(createS3Settings({ endpoint: swift.endpoint }));
+  for (const name of readdirSync(store).filter((each) => !each.startsWith(".")))
+    await bucket.create(name, createReadStream(join(store, name)), BACKUP_CREATE_OPTIONS);
+  const proxy = await S3Proxy.open(swift.endpoint);
+  onTestFinished(() => proxy.close());
+  proxy.intercept = ({ method }) => (["GET", "HEAD"].includes(method) ? undefined : 403);
+  vi.stubEnv("AWS_ENDPOINT_URL", proxy.endpoint);
+  return bucket;
 }
 
 it("lists, verifies and restores another cluster's data without an import, and changes nothing in its store", async () => {
@@ -107,21 +125,24 @@ it("refuses --to-time latest if a chain's manifest is unreadable", async () => {
   });
 });
 
+it("restores with read-only credentials, although the cluster is configured to archive into that bucket", async () => {
+  const { location } = await createReadOnlyBucket();
+  const cluster = await LiveCluster.create(getYaml({ ...ARCHIVE_SETTINGS, s3: { url: location } }));
+  onTestFinished(() => cluster.destroy());
+  const run = createRunner(cluster.dir);
+  await run("up");
+  await run("restore", "--to-time", "latest", "--from-cluster", lost.name, "--yes");
+  await run("restore", "--commit", "--yes");
+  expect(await run("connect-master", "--", "GET", "order")).toBe("archived");
+});
+
 it("reads a bucket on a workstation, before a cluster exists on hosts or Kubernetes, and without a file", async () => {
-  const swift = await startSwift();
-  onTestFinished(() => swift.stop());
-  stubAwsCredentials();
-  onTestFinished(() => void vi.unstubAllEnvs());
-  await swift.createBucket(TEST_BUCKET);
-  const bucket = await openS3Store(createS3Settings({ endpoint: swift.endpoint }));
-  for (const name of readdirSync(store).filter((each) => !each.startsWith(".")))
-    await bucket.create(name, createReadStream(join(store, name)), BACKUP_CREATE_OPTIONS);
+  const bucket = await createReadOnlyBucket();
   // No host and no Kubernetes cluster is reachable.
   const bin = createDir();
   for (const name of ["ssh", "kubectl"])
     writeFileSync(join(bin, name), "#!/bin/sh\nexit 255\n", { mode: 0o755 });
   vi.stubEnv("PATH", `${bin}:${process.env["PATH"]}`);
-  vi.stubEnv("AWS_ENDPOINT_URL", swift.endpoint);
   const s3 = `name: ${lost.cluster}\nbackup: { s3: { url: "${bucket.location}" } }\n`;
   const onHosts = createDir(`${s3}hosts: [192.0.2.1, 192.0.2.2, 192.0.2.3]\n`);
 
