@@ -1,12 +1,12 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
+import { advise, shell, vedette } from "../../base/remedy.ts";
 import { isRemoteCluster, parseTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
+import { createProcessTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import type { Io } from "../../terminal/io.ts";
 import { createCliContext } from "../../terminal/open-context.ts";
 import type { CliOptions } from "../../terminal/options.ts";
@@ -46,11 +46,13 @@ export async function openSourceBackups(
   ) => Promise<Omit<SourceBackups, "hasNodes">> = openBackupContext,
 ): Promise<SourceBackups> {
   const topology = peekTopology(options);
-  const isRemote = isRemoteCluster(topology);
-  const { ctx, ...repository } = await (isRemote
+  // Without a configuration file, the command must not leave the state directory of a default cluster behind.
+  const hasNoCluster = options.store !== undefined && topology.file === null && !existsSync(topology.stateDir);
+  const isDetached = hasNoCluster || isRemoteCluster(topology);
+  const { ctx, ...repository } = await (isDetached
     ? openOnWorkstation(io, options, topology)
     : openInCluster(io, options));
-  if (options.fromCluster === undefined) return { ctx, ...repository, hasNodes: !isRemote };
+  if (options.fromCluster === undefined) return { ctx, ...repository, hasNodes: !isDetached };
   return {
     ctx,
     ...(await selectSourceCluster(repository, options.fromCluster, ctx.report)),
@@ -58,19 +60,17 @@ export async function openSourceBackups(
   };
 }
 
-/** Opens a remote cluster's store with a local context, which has a temporary state directory and so owns no backups. */
+/** Opens the store with a local context, which has a temporary state directory and so owns no backups. */
 async function openOnWorkstation(
   io: Io,
   options: CliOptions,
-  { name, engine, backup, redis }: Topology,
+  { name, file, engine, backup, redis }: Topology,
 ): Promise<Omit<SourceBackups, "hasNodes">> {
   if (options.store === undefined && backup.s3 === null)
     throw new UsageError(`reading the backups of ${name}: they are in a directory inside that cluster`, {
-      next: advise`run ${vedette`backup download ID --out dump.rdb`} for ${name}, and pass that file to ${vedette`restore`} for the other cluster`,
+      next: advise`run ${shell`vedette -f ${file ?? "vedette.yaml"} backup download latest --out dump.rdb`}, and then ${vedette`restore dump.rdb`}`,
     });
-  const dir = mkdtempSync(join(tmpdir(), "vedette-backups-"));
-  process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
-  const local = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml").topology;
+  const local = parseTopology("", join(createProcessTempDir(), "vedette.yaml"), "vedette.yaml").topology;
   // The nodes' settings determine how a temporary server loads the data.
   const ctx = createCliContext(io, options, { ...local, name, engine, backup, redis }, NO_SECRETS);
   const store = await openBackupStore(ctx, options.store ?? null, process.cwd());

@@ -156,6 +156,7 @@ it("reads a bucket on a workstation, before a cluster exists on hosts or Kuberne
     expect(await run("backup", "verify", "--all", ...options)).toContain(lost.id);
     await run("backup", "download", "latest", "--out", "dump.rdb", ...options);
     expect(readFileSync(join(dir, "dump.rdb"), "latin1")).toContain("backed-up");
+    expect(readdirSync(dir)).not.toContain(".vedette");
   }
 
   const staging = await LiveCluster.create(getYaml({}));

@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { lstat, mkdir, mkdtemp, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -44,6 +44,13 @@ export async function withUnlockedTempDir<T>(
   } finally {
     await rm(dir, { recursive: true, force: true });
   }
+}
+
+/** Creates a private temporary directory that is deleted when this process exits. */
+export function createProcessTempDir(): string {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-backups-"));
+  process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
+  return dir;
 }
 
 /** Deletes this user's dry-run directories in `root` whose process has exited. */
