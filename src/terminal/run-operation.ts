@@ -29,6 +29,8 @@ export interface OperationPresenter<Plan, Result> {
    * instead of `OperationPresenter.createSignal`.
    */
   signal?: AbortSignal;
+  /** Runs the prompt, for a command that holds a lock and must release it meanwhile. Not called without a prompt. */
+  aroundPrompt?: (ask: () => Promise<boolean>, io: Io) => Promise<boolean>;
   /** Returns true if the operation ran but did not achieve its goal. The exit code is then 1. */
   hasFailed?: (result: Result) => boolean;
   /** Runs after the result is printed, for example to write files or to throw an error. */
@@ -74,7 +76,8 @@ export async function runOperationInCli<
     (await operation.preview?.(ctx, request, plan))?.impacts.map(({ text }) => text) ?? [];
   const willPrompt = question !== null && options.yes !== true && io.interactive;
   const confirmed = willPrompt ? await listImpacts() : options.confirmed?.split("\n");
-  if (question !== null && !(await confirm(io, options.yes === true, question, cluster))) return 1;
+  const ask = async () => question === null || confirm(io, options.yes === true, question, cluster);
+  if (!(await (willPrompt && presenter.aroundPrompt ? presenter.aroundPrompt(ask, io) : ask()))) return 1;
   if (confirmed !== undefined) assertImpactsConfirmed("the operation", await listImpacts(), confirmed);
   const signal = presenter.createSignal?.(plan) ?? presenter.signal ?? new AbortController().signal;
   const result = await operation.run(ctx, request, plan, signal);

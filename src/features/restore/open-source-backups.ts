@@ -47,7 +47,8 @@ export async function openSourceBackups(
 ): Promise<SourceBackups> {
   const topology = peekTopology(options);
   // Without a configuration file, the command must not leave the state directory of a default cluster behind.
-  const hasNoCluster = options.store !== undefined && topology.file === null && !existsSync(topology.stateDir);
+  const hasNoCluster =
+    options.store !== undefined && topology.file === null && !existsSync(topology.stateDir);
   const isDetached = hasNoCluster || isRemoteCluster(topology);
   const { ctx, ...repository } = await (isDetached
     ? openOnWorkstation(io, options, topology)

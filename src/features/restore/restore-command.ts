@@ -143,8 +143,7 @@ export async function runRestoreCommand(
       ctx,
       withGeneratedSecrets(invocation, restoreOperation),
       { source, ...request },
-      presenter,
-      lock.confirm,
+      { ...presenter, aroundPrompt: lock.aroundPrompt },
     );
   });
 }
@@ -235,8 +234,8 @@ async function restoreKeys(
           plan: renderKeyRestorePlan,
           result: renderKeyRestoreResult,
           hasFailed: isKeyRestoreIncomplete,
+          aroundPrompt: lock.aroundPrompt,
         },
-        lock.confirm,
       );
     });
   });

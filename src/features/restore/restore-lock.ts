@@ -1,7 +1,7 @@
 import { pollIndefinitely } from "../../base/clock.ts";
 import type { Context } from "../../engine/context.ts";
 import type { Lock } from "../../state/cluster-store.ts";
-import { confirmAction } from "../../terminal/io.ts";
+import type { Io } from "../../terminal/io.ts";
 
 /**
  * The backup lock of a restore. It keeps backups and other restores away while the data is loaded and installed, but is
@@ -26,11 +26,10 @@ export class RestoreLock {
     await lock?.release();
   }
 
-  /** Like `confirmAction`, but prompts without the lock. After a confirmation, waits for a task that has started meanwhile. */
-  readonly confirm: typeof confirmAction = async (io, yes, ...question) => {
-    if (yes || !io.interactive) return confirmAction(io, yes, ...question);
+  /** Runs a prompt without the lock. After a confirmation, waits for a task that has started meanwhile. */
+  readonly aroundPrompt = async (ask: () => Promise<boolean>, io: Io): Promise<boolean> => {
     await this.release();
-    if (!(await confirmAction(io, yes, ...question))) return false;
+    if (!(await ask())) return false;
     const isFree = async (): Promise<boolean> => !(await this.ctx.runtime.store.isLocked("backup"));
     if (!(await isFree())) io.log("waiting for another backup task to finish ...");
     await pollIndefinitely({ intervalMs: 200, signal: this.signal }, async () => (await isFree()) || null);
