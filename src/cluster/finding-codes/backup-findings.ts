@@ -96,7 +96,7 @@ export const BACKUP_FINDINGS = {
     meaning:
       "The last restore test found the archive or the newest backup damaged or stale, or the scheduled test could not finish. The finding ends when a test passes.",
     action:
-      "Run `vedette test-restore` to see the cause. If the data in the store is damaged, run `vedette backup`, and test again.",
+      "Run `vedette test-restore` to see the cause. If the data in the store is damaged, run `vedette backup` and `vedette backup verify --all`, and test again.",
   },
   RESTORE_TEST_DUE: {
     rank: 775,

@@ -99,6 +99,7 @@ it.each([
 ])("refuses the invalid value %# without repeating a private key", async (options, flag) => {
   const message = await getRefusal({ ...getHostsOptions(), ...options });
   expect(listFlags(message)).toEqual([flag]);
+  expect(message.split("\n")).toHaveLength(2);
   expect(message).not.toContain(PRIVATE_KEY.slice(-20));
 });
 

@@ -162,11 +162,14 @@ export function describeAnswerProblems(
   problems: readonly Pick<ConfigProblem, "key" | "message">[],
 ): string[] {
   const { runbooks } = answers;
-  const reported = problems.map(({ key, message }) => {
-    const [, name = "", index] = /^([^[]*)(?:\[(\d+)\])?/.exec(key ?? "") ?? [];
-    const flag = PRODUCTION_INPUTS.find((input) => input.key === name)?.flag ?? name;
-    return `${flag}: ${index === undefined || flag === "--recipient" ? "" : `entry ${Number(index) + 1} `}${message}`;
-  });
+  // An invalid URL is also reported as missing from its section.
+  const reported = problems
+    .filter(({ key }) => key !== "backup.s3")
+    .map(({ key, message }) => {
+      const [, name = "", index] = /^([^[]*)(?:\[(\d+)\])?/.exec(key ?? "") ?? [];
+      const flag = PRODUCTION_INPUTS.find((input) => input.key === name)?.flag ?? name;
+      return `${flag}: ${index === undefined || flag === "--recipient" ? "" : `entry ${Number(index) + 1} `}${message}`;
+    });
   const withPrivateKey = PRODUCTION_INPUTS.filter(
     ({ option, flag }) =>
       hasPrivateKey(answers[option] ?? "") && !reported.some((line) => line.startsWith(`${flag}:`)),

@@ -4,18 +4,18 @@ import { advise, vedette } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";
 import { withUnlockedTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import { AOF_ARCHIVE_POSITION_RECORD, BACKUP_INVENTORY_RECORD } from "../../state/state-records.ts";
-import { formatArchiveTime, listRecoveryWindows } from "../archive/archive-chain.ts";
-import { readAofChainCatalog, type AofChainCatalog } from "../archive/chain-store.ts";
+import { formatArchiveTime } from "../archive/archive-chain.ts";
+import { checkManifest, listIdsWithoutManifest } from "../archive/check-archive.ts";
+import { readAofChainCatalog } from "../archive/chain-store.ts";
+import { getBackupOwnershipFields, type BackupManifest } from "../backup/backup-manifest.ts";
 import {
-  getBackupOwnershipFields,
-  parseBackupManifest,
-  type BackupManifest,
-} from "../backup/backup-manifest.ts";
-import { isFutureBackup, type BackupRepository } from "../backup/catalog/backup-catalog.ts";
+  isFutureBackup,
+  readBackupCatalog,
+  type BackupRepository,
+} from "../backup/catalog/backup-catalog.ts";
 import { isBackupOwnedBy } from "../backup/catalog/backup-ownership.ts";
-import { readManifests, type UnreadableManifest } from "../backup/catalog/read-manifests.ts";
+import type { UnreadableManifest } from "../backup/catalog/read-manifests.ts";
 import { getLongestScheduleInterval } from "../backup/scheduled-backup.ts";
-import { MAX_MANIFEST_BYTES, StoreFileMissingError } from "../backup/store/backup-store.ts";
 import { DamagedBackupError, fetchRdb } from "../backup/verification/fetch-rdb.ts";
 import { DataLoadRejectedError } from "../backup/verification/scratch-server.ts";
 import { verifyRdb } from "../backup/verification/verify-rdb.ts";
@@ -67,30 +67,32 @@ const BACKUP_ADVICE = advise`run ${vedette`backup list`} to see what can be rest
  * @throws if `signal` is aborted
  */
 export async function testRestore(request: RestoreTestRequest): Promise<RestoreTestResult> {
-  const { ctx, action, signal } = request;
+  const { ctx, store, action, signal } = request;
   const startedAt = ctx.clock.monotonic();
-  const getDurationMs = (): number => Math.round(ctx.clock.monotonic() - startedAt);
+  let restored: RestoredData | null = null;
+  let error: VedetteError | null = null;
   try {
-    const restored = await withUnlockedTempDir(ctx.topology, (dir) => restoreNewestData(request, dir));
-    const { staleness, backup } = restored;
-    const next = backup === null ? ARCHIVE_ADVICE : BACKUP_ADVICE;
-    const error = staleness === null ? null : new VedetteError(`${action}: ${staleness}`, { next });
-    return { result: error === null ? "passed" : "failed", restored, error, durationMs: getDurationMs() };
-  } catch (error) {
+    restored = await withUnlockedTempDir(ctx.topology, (dir) => restoreNewestData(request, dir));
+    const next = restored.backup === null ? ARCHIVE_ADVICE : BACKUP_ADVICE;
+    if (restored.staleness !== null)
+      error = new MissingDataError(`${action}: ${restored.staleness}`, { next });
+  } catch (thrown) {
     signal.throwIfAborted();
-    if (!(error instanceof VedetteError)) throw error;
-    const isFailure = [
-      DamagedBackupError,
-      DataLoadRejectedError,
-      MissingDataError,
-      StoreFileMissingError,
-    ].some((type) => error instanceof type);
-    return { result: isFailure ? "failed" : "unknown", restored: null, error, durationMs: getDurationMs() };
+    if (!(thrown instanceof VedetteError)) throw thrown;
+    error = thrown;
   }
+  const durationMs = Math.round(ctx.clock.monotonic() - startedAt);
+  if (error === null) return { result: "passed", restored, error, durationMs };
+  // A host that does not reply may have the data.
+  const isFailure =
+    error instanceof MissingDataError
+      ? (await store.isListingComplete?.()) !== false
+      : error instanceof DamagedBackupError || error instanceof DataLoadRejectedError;
+  return { result: isFailure ? "failed" : "unknown", restored, error, durationMs };
 }
 
 async function restoreNewestData(request: RestoreTestRequest, dir: string): Promise<RestoredData> {
-  const { ctx, store, owner, isOwnData } = request;
+  const { ctx, store, owner, isOwnData, action } = request;
   const load = { ...request, dir, cwd: dir, keepExpired: false, force: false, onBytes: () => {} };
   // The chains stay in the store after the archive is turned off.
   if (isOwnData && !ctx.topology.backup.pointInTime) return loadNewestBackup(load);
@@ -98,31 +100,24 @@ async function restoreNewestData(request: RestoreTestRequest, dir: string): Prom
   const position = isOwnData ? await ctx.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD) : null;
   const archivedUntil = position?.location === store.location ? position.restorableUntil : null;
   const catalog = await readAofChainCatalog(store, owner);
-  const hasArchive = isOwnData || catalog.own.length + catalog.unreadable.length > 0;
-  return hasArchive ? replayArchive(load, catalog, archivedUntil) : loadNewestBackup(load);
+  const withoutManifest = listIdsWithoutManifest(catalog, (owner.source ?? owner).origin);
+  const { own, unreadable } = catalog;
+  if (!isOwnData && own.length + withoutManifest.length === 0) return loadNewestBackup(load);
+  for (const id of withoutManifest.filter((each) => own.every((chain) => each > chain.id)))
+    for (const { message } of await checkManifest(store, id))
+      throw new DamagedBackupError(`${action}: in ${store.location}, ${message}`, { next: ARCHIVE_ADVICE });
+  // An archive that is still starting has no chain either.
+  if (own.length + unreadable.length === 0 && archivedUntil !== null)
+    throw new MissingDataError(`${action}: ${store.location} has no archive of this cluster`, {
+      next: ARCHIVE_ADVICE,
+    });
+  return replayArchive(load, archivedUntil);
 }
 
 type LoadRequest = RestoreTestRequest & Omit<RestoreSourceRequest, "source">;
 
-async function replayArchive(
-  request: LoadRequest,
-  { own, unreadable }: AofChainCatalog,
-  archivedUntil: number | null,
-): Promise<RestoredData> {
-  const { ctx, store, owner, action } = request;
-  assertNoneNewer(
-    request,
-    unreadable,
-    own
-      .map(({ id }) => id)
-      .toSorted()
-      .at(-1),
-  );
-  const isStarting = request.isOwnData && archivedUntil === null;
-  if (listRecoveryWindows(own).length === 0 && !isStarting)
-    throw new MissingDataError(`${action}: the archive in ${store.location} covers no time`, {
-      next: ARCHIVE_ADVICE,
-    });
+async function replayArchive(request: LoadRequest, archivedUntil: number | null): Promise<RestoredData> {
+  const { ctx, owner, action } = request;
   const time = await readArchiveEnd(request, action, ctx.report);
   const { keys } = await prepareRestoreSource({ ...request, source: formatArchiveTime(time) });
   const intervalMs = ctx.topology.backup.archiveIntervalMs;
@@ -156,12 +151,12 @@ async function loadNewestBackup(request: LoadRequest): Promise<RestoredData> {
   };
 }
 
-/** Reads the manifests itself, because the catalog omits a backup whose data file is missing. */
+/** Returns the newest backup, even if it is unverified or lacks its data file. */
 async function findNewestBackup(request: RestoreTestRequest): Promise<BackupManifest> {
   const { ctx, store, owner, isOwnData, action } = request;
   const inventory = isOwnData ? await ctx.runtime.store.read(BACKUP_INVENTORY_RECORD) : null;
-  const kind = { name: "dump", maxBytes: MAX_MANIFEST_BYTES, parse: parseBackupManifest };
-  const { found, unreadable } = await readManifests(store, await store.list(), kind);
+  const { backups, withoutData, unreadable } = await readBackupCatalog(store, owner);
+  const found = [...backups, ...withoutData];
   const newest = found
     .filter((each) => isBackupOwnedBy(owner, getBackupOwnershipFields(each)) && !isFutureBackup(owner, each))
     .toSorted((a, b) => a.time.localeCompare(b.time) || a.id.localeCompare(b.id))
@@ -184,11 +179,13 @@ function assertNoneNewer(
   const newer = unreadable.find(({ id }) => id > newestId);
   if (newer === undefined) return;
   const message = `${action}: cannot read the newest manifest in ${store.location}: ${newer.reason}`;
-  throw newer.isNewerFormat
-    ? new VedetteError(message, { next: "upgrade Vedette to the version that wrote it" })
-    : new DamagedBackupError(message, {
-        next: advise`run ${vedette`backup list`} to see what can be restored`,
-      });
+  if (newer.isNewerFormat)
+    throw new VedetteError(message, { next: "upgrade Vedette to the version that wrote it" });
+  if (newer.isStoreError)
+    throw new VedetteError(message, { next: "make that file readable, and test again" });
+  throw new DamagedBackupError(message, {
+    next: advise`run ${vedette`backup list`} to see what can be restored`,
+  });
 }
 
 /** Converts the result of a restore test to its `--json` output. */

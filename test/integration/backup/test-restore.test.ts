@@ -47,6 +47,13 @@ function damageFile(file: string, damage: "delete" | "alter"): void {
     );
 }
 
+async function archiveUpToNow(cluster: LiveCluster): Promise<void> {
+  const now = Date.now();
+  const isArchived = async () =>
+    Date.parse((await runJson(cluster, "backup", "archive")).spans?.at(-1)?.until) > now;
+  await waitFor("the archive to reach the present", isArchived, { timeoutMs: 30_000, intervalMs: 500 });
+}
+
 /** Makes the supervisor run the scheduled test now, and returns the record of that run. */
 async function runScheduledTest({ runtime: { store } }: LiveCluster) {
   const record = getScheduledRunRecord("drill");
@@ -68,10 +75,7 @@ describe("an encrypted archive in a cluster without the private key", () => {
     writeFileSync(join(cluster.dir, "other-key"), await generateIdentity());
     for (const key of ["a", "b", "c"]) {
       await cluster.writeReplicated(key, "1");
-      const writtenAt = Date.now();
-      const isArchived = async () =>
-        Date.parse((await runJson(cluster, "backup", "archive")).spans?.at(-1)?.until) > writtenAt + 1_000;
-      await waitFor(`the archive to have ${key}`, isArchived, { timeoutMs: 30_000, intervalMs: 500 });
+      await archiveUpToNow(cluster);
     }
     return cluster;
   });
@@ -125,7 +129,7 @@ describe("an encrypted archive in a cluster without the private key", () => {
 
   it.each([
     ["no key", [], /encrypted/],
-    ["a wrong key", ["--identity", "other-key"], /identity|key/],
+    ["a wrong key", ["--identity", "other-key"], /wrong key/],
   ])("has an unknown result with %s, which raises no alert", async (_, args, problem) => {
     expect(await runJson(shared(), "test-restore", ...args)).toMatchObject({
       code: 1,
@@ -135,7 +139,7 @@ describe("an encrypted archive in a cluster without the private key", () => {
     });
   });
 
-  it.each(["delete"] as const)("fails and names a segment after a %s", async (damage) => {
+  it.each(["delete", "alter"] as const)("fails and names a segment after a %s", async (damage) => {
     const cluster = shared();
     const segment = listStoredFiles(cluster, /\.aof\./).at(-2)!;
     damageFile(segment, damage);
@@ -150,7 +154,20 @@ describe("an encrypted archive in a cluster without the private key", () => {
 
   it.each(["delete", "alter"] as const)("fails after a %s of the chain's manifest", async (damage) => {
     damageFile(listStoredFiles(shared(), /^chain-[\w-]+\.json$/).at(-1)!, damage);
-    expect(await testWithKey()).toMatchObject({ code: 1, result: "failed" });
+    expect(await testWithKey()).toMatchObject({
+      code: 1,
+      result: "failed",
+      problem: expect.stringContaining(".json is"),
+    });
+  });
+
+  it("passes again after the runbook's commands have replaced a damaged chain", async () => {
+    const cluster = shared();
+    rmSync(listStoredFiles(cluster, /\.aof\./).at(-2)!);
+    expect(await testWithKey()).toMatchObject({ result: "failed" });
+    await runJson(cluster, "backup", "verify", "--all", "--identity", "key");
+    await archiveUpToNow(cluster);
+    expect(await testWithKey()).toMatchObject({ result: "passed", keys: { db0: 3 } });
   });
 });
 
