@@ -1,5 +1,7 @@
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { connect, createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
@@ -10,6 +12,7 @@ import { repoFiles, repoRoot } from "../repo-files.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
 import { startWebhookSink } from "../support/notification-sinks.ts";
 import { readPageSteps, toComparableLines } from "../support/page-steps.ts";
+import { startSwift } from "../support/swift-server.ts";
 import { openTerminal } from "../support/terminal-session.ts";
 import {
   CAN_INJECT_FAULTS,
@@ -54,6 +57,24 @@ function getWorkstationAddress(): string {
   return execFileSync("ssh", args, { encoding: "utf8" }).split(" ")[0]!;
 }
 
+/** Starts an S3 server with the page's bucket, which the hosts reach at `address`. Returns its endpoint and credentials. */
+async function startBucket(address: string): Promise<{ endpoint: string; env: NodeJS.ProcessEnv }> {
+  const swift = await startSwift();
+  onTestFinished(() => swift.stop());
+  await swift.createBucket("my-backups");
+  const relay = createServer((client) => {
+    const server = connect(Number(new URL(swift.endpoint).port), "127.0.0.1");
+    client.on("error", () => server.destroy()).pipe(server);
+    server.on("error", () => client.destroy()).pipe(client);
+  });
+  await once(relay.listen(0, address), "listening");
+  onTestFinished(() => void relay.close());
+  return {
+    endpoint: `http://${address}:${(relay.address() as AddressInfo).port}`,
+    env: { AWS_ACCESS_KEY_ID: swift.accessKey, AWS_SECRET_ACCESS_KEY: swift.secretKey },
+  };
+}
+
 /** Makes two hosts look as if unattended-upgrades rebooted them at the same time, until the test ends. */
 async function enableAutomaticReboots(): Promise<void> {
   const [settings, program] = ["/etc/apt/apt.conf.d/99vedette-test", "/usr/bin/unattended-upgrade"];
@@ -82,6 +103,8 @@ it.runIf(HAS_HOSTS)(
     const address = getWorkstationAddress();
     const sink = await startWebhookSink(address);
     onTestFinished(() => sink.close());
+    const bucket = await startBucket(address);
+    const setEndpoint = `sed -i 's|# region: .*|region: us-east-1|; s|# endpoint: .*|endpoint: ${bucket.endpoint}|' vedette.yaml`;
 
     const steps = readPageSteps(PAGE);
     // Like a reader, wait for the last job before stopping the application.
@@ -90,15 +113,17 @@ it.runIf(HAS_HOSTS)(
       .map((step) => step.script)
       .join(`\necho '${SEPARATOR}'\n`)
       .replaceAll(/redis-([abc])\.example\.com/g, (_, letter: string) => HOST_NAMES["abc".indexOf(letter)]!)
+      .replace("vedette up\n", `${setEndpoint}\nvedette up --yes\n`)
       .replaceAll("~/shop", join(dir, "shop"));
     // The trap stops the application if a later command fails.
     writeFileSync(join(dir, "page.sh"), `trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n${script}\n`);
-    const terminal = openTerminal(
-      'bash -e ../page.sh; echo "exit code $?"',
-      join(dir, "clone"),
-      prepareWorkstation(dir),
-    );
+    const terminal = openTerminal('bash -e ../page.sh; echo "exit code $?"', join(dir, "clone"), {
+      ...prepareWorkstation(dir),
+      ...bucket.env,
+    });
     await terminal.typeAfter("Webhook URL", `http://${address}:${sink.port}/${WEBHOOK_TOKEN}\r`, TIMEOUT_MS);
+    await terminal.typeAfter("Heartbeat URL", `http://${address}:${sink.port}/heartbeat\r`, TIMEOUT_MS);
+    await terminal.typeAfter("The public key", "\r", TIMEOUT_MS);
     await terminal.typeAfter("to continue", "shop\r", TIMEOUT_MS);
     await terminal.typeAfter("shipped order 2", "\r", TIMEOUT_MS);
     const output = stripVTControlCharacters(await terminal.readAll());
