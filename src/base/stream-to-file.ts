@@ -4,7 +4,7 @@ import { pipeline } from "node:stream/promises";
 interface StreamToFileOptions {
   /** Replace the file (`w`, the default), require a new one (`wx`), append to it (`a`), or write at `start` (`r+`). */
   flags?: "w" | "wx" | "a" | "r+";
-  start?: number;
+  start?: number | undefined;
   /** Sync the content to disk before closing the file. */
   flush?: boolean;
   /** Cannot interrupt a source that is a blocked generator. */

@@ -51,14 +51,13 @@ export interface AofChainCatalog {
   ids: string[];
 }
 
-/** Reads the chain manifests in a store, except those of `skippedIds`, and groups them by ownership. It lists no segments. */
+/** Reads all chain manifests in a store and groups them by ownership. It lists no segments. */
 export async function readAofChainCatalog(
   store: BackupStore,
   owner: BackupOwnerIdentity,
-  skippedIds: ReadonlySet<string> = new Set(),
 ): Promise<AofChainCatalog> {
   const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseArchiveChainManifest };
-  const ids = (await store.listStems("chain-")).filter((id) => !skippedIds.has(id));
+  const ids = await store.listStems("chain-");
   const files = ids.map((id) => ({ name: `${id}.json`, bytes: 0 }));
   const { found, unreadable } = await readManifests(store, files, kind);
   const own = new Set(found.filter((chain) => isBackupOwnedBy(owner, getAofChainOwnershipFields(chain))));

@@ -65,7 +65,7 @@ async function findDamage(
 }
 
 /** Reads a stored file, and returns its problem, or null if it is intact. */
-export async function compareChecksum(
+async function compareChecksum(
   store: BackupStore,
   { file, bytes, sha256 }: IndexedFile,
   signal: AbortSignal,

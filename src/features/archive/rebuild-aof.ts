@@ -1,16 +1,13 @@
 import { createReadStream } from "node:fs";
 import { mkdir, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-stream.ts";
-import { decodeBackupStream, parseEncodingSuffix } from "../backup/encoding/backup-encoding.ts";
-import { isStoreError, type BackupStore } from "../backup/store/backup-store.ts";
-import { DamagedBackupError } from "../backup/verification/fetch-rdb.ts";
+import type { BackupStore } from "../backup/store/backup-store.ts";
+import { DamagedBackupError, fetchStoredFile } from "../backup/verification/fetch-rdb.ts";
 import { listChainFiles, mapChainFiles, readChainIndex } from "./chain-store.ts";
-import { compareChecksum, createIncompleteListingError } from "./check-chain.ts";
+import { createIncompleteListingError } from "./check-chain.ts";
 import {
   describeDamage,
   findFirstSizeProblem,
@@ -44,6 +41,9 @@ export interface BackupDownloadOptions {
   /** Extends a point in time up to the next flush of one of these databases. */
   beforeFlushOf?: FlushSearch["isSelected"] | undefined;
 }
+
+/** A stored file, and where its content goes. */
+type ChainPart = StoredAofChainFile & { path: string; offset: number };
 
 const AOF_DIR_NAME = "appendonlydir";
 const BASE_FILE_NAME = "appendonly.aof.1.base.rdb";
@@ -94,12 +94,19 @@ export async function rebuildAofDirectory(
   let downloadedBytes = 0;
   await mapChainFiles(parts, request.signal, async (part) => {
     let counted = 0;
-    const found = await downloadChainFile(request, part, (bytes) => {
+    const countBytes = (bytes: number): void => {
       downloadedBytes += bytes - counted;
       counted = bytes;
       onBytes(downloadedBytes, total);
+    };
+    await fetchStoredFile({ ...request, onBytes: countBytes }, part, {
+      path: part.path,
+      start: part.offset,
+    }).catch(async (error: unknown) => {
+      throw error instanceof DamagedBackupError
+        ? await fail({ file: part.file, problem: "checksum" })
+        : error;
     });
-    if (found !== null) throw await fail(found);
   });
   const lastSegmentStart = parts.at(-1)?.offset ?? 0;
   if (request.beforeFlushOf === undefined) await truncateAfter(request, increment, lastSegmentStart, time);
@@ -150,39 +157,6 @@ async function truncateBeforeFlush(
     { level: "warn" },
   );
   return truncateAfter(request, file, 0, time);
-}
-
-/** A stored file, and where its content goes. */
-type ChainPart = StoredAofChainFile & { path: string; offset: number };
-
-/** Writes the content of a stored file to its place. Returns the problem if the file is damaged, and throws on any other failure. */
-async function downloadChainFile(
-  { store, identities, action, signal }: BackupDownloadOptions,
-  part: ChainPart,
-  onBytes: (bytes: number) => void,
-): Promise<FileProblem | null> {
-  const { file, bytes, sha256, plainBytes } = part;
-  const [stored, plain] = [new ChecksumStream(onBytes, bytes), new ChecksumStream(() => {}, plainBytes)];
-  try {
-    const source = pipeWithCleanup(await store.open(file), stored);
-    // An encrypted chain without `recipientsSha256` can end with unencrypted files.
-    const decoded = await decodeBackupStream(source, parseEncodingSuffix(file), identities);
-    await writeStreamToFile(pipeWithCleanup(decoded, plain), part.path, {
-      flags: "r+",
-      start: part.offset,
-      signal,
-    });
-  } catch (cause) {
-    signal.throwIfAborted();
-    stored.destroy();
-    if (isStoreError(cause)) throw cause;
-    // Altered bytes and a wrong key can fail alike, so the checksum decides.
-    const problem = await compareChecksum(store, part, signal);
-    if (problem !== null) return problem;
-    if (cause instanceof VedetteError) throw cause;
-    throw new VedetteError(`${action}: reading ${file} from ${store.location}`, { cause });
-  }
-  return stored.sha256() === sha256 && plain.bytes === plainBytes ? null : { file, problem: "checksum" };
 }
 
 async function createDamageError(

@@ -66,6 +66,7 @@ export function toReadOnlyStore(store: BackupStore): BackupStore {
   const refuse = (): Promise<never> =>
     Promise.reject(new Error(`${store.location} was opened only for reading`));
   const isListingComplete = store.isListingComplete?.bind(store);
+  const isHidden = store.isHidden?.bind(store);
   const includeHidden = store.includeHidden?.bind(store);
   return {
     location: store.location,
@@ -79,6 +80,7 @@ export function toReadOnlyStore(store: BackupStore): BackupStore {
     replace: refuse,
     delete: refuse,
     ...(isListingComplete && { isListingComplete }),
+    ...(isHidden && { isHidden }),
     ...(includeHidden && {
       includeHidden: async (...prefixes) => toReadOnlyStore(await includeHidden(...prefixes)),
     }),

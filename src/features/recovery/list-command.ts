@@ -1,6 +1,6 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
+import { getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
 import { readBackupCatalog } from "../backup/catalog/backup-catalog.ts";
 import { groupBackupsByOriginCluster, toForeignBackupsJson } from "../backup/catalog/backup-ownership.ts";
 import { getBackupOwnershipFields, toBackupListJson } from "../backup/backup-manifest.ts";
@@ -12,7 +12,7 @@ import { openSourceBackups } from "../restore/open-source-backups.ts";
 import { ALL_PREFIXES } from "../archive/source-cluster.ts";
 import { summarizeArchive } from "../archive/archive-summary.ts";
 import { toArchiveCheckJson } from "../archive/check-archive.ts";
-import { checkArchiveForCommand, MAX_LISTED_SEGMENTS, readHiddenChains } from "./read-archive.ts";
+import { listArchive } from "./read-archive.ts";
 import {
   renderArchiveCheck,
   renderArchiveSummary,
@@ -41,27 +41,10 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   const { backups, others, unreadable, orphanedFiles, hidden } = await readBackupCatalog(store, owner);
   const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
   const hiddenBackups = backups.filter(({ id }) => hidden.has(id));
-  // Nothing needs cleaning up, so a signal can end the process.
-  const { signal } = new AbortController();
-  const repository = { ctx, store: opened.store, owner };
-  const archiveCatalog = await readAofChainCatalog(opened.store, owner);
-  const listsOthers = owner.source === undefined;
-  const check = await checkArchiveForCommand(
-    repository,
-    { ...archiveCatalog, own: [...archiveCatalog.own, ...(listsOthers ? archiveCatalog.others : [])] },
-    { depth: "listing", maxSegments: MAX_LISTED_SEGMENTS, signal },
-  );
-  const chains = check.chains.filter(({ id }) => archiveCatalog.own.some((each) => each.id === id));
-  const hiddenCatalog =
-    store === opened.store
-      ? { own: [], others: [] }
-      : await readHiddenChains(store, repository, check.chains, signal);
-  const hiddenChains = hiddenCatalog.own;
-  const otherChains = listsOthers
-    ? [...check.chains.filter((chain) => !chains.includes(chain)), ...hiddenCatalog.others]
-    : [];
+  const archive = await listArchive({ ctx, store: opened.store, owner }, store);
+  const { own: chains, hidden: hiddenChains, others: otherChains, check } = archive;
   const foreignBackups = groupBackupsByOriginCluster([
-    ...(listsOthers ? others : []).map(getBackupOwnershipFields),
+    ...(owner.source === undefined ? others : []).map(getBackupOwnershipFields),
     ...otherChains.map(keptOfChain),
   ]);
   // The supervisor and the console poll with --skip-hidden, and listing copies runs commands in each container.
@@ -78,7 +61,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
       hiddenArchive: toArchiveJson(owner, hiddenChains),
       others: toForeignBackupsJson(foreignBackups),
       otherArchives: toArchiveJson(owner, otherChains),
-      unreadable: [...unreadable, ...archiveCatalog.unreadable],
+      unreadable: [...unreadable, ...archive.unreadable],
       safetyCopies: safetyCopies?.copies.map(toSafetyCopyJson) ?? null,
       unreadableNodes: safetyCopies?.unknown ?? null,
     });
@@ -89,7 +72,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         store.location,
         now,
         io.colors,
-        [...unreadable, ...archiveCatalog.unreadable],
+        [...unreadable, ...archive.unreadable],
         hidden,
       ) +
         renderRestorableTimeRanges(owner, chains) +

@@ -1,11 +1,7 @@
 import { describeError } from "../../base/errors.ts";
 import type { Context } from "../../engine/context.ts";
 import type { ArchiveChain } from "../archive/archive-chain.ts";
-import {
-  getAofChainOwnershipFields,
-  readAofChainCatalog,
-  type AofChainCatalog,
-} from "../archive/chain-store.ts";
+import { readAofChainCatalog, type AofChainCatalog } from "../archive/chain-store.ts";
 import {
   checkArchive,
   recordArchiveDamage,
@@ -14,7 +10,6 @@ import {
 } from "../archive/check-archive.ts";
 import { checkChain } from "../archive/check-chain.ts";
 import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
-import { isBackupOwnedBy } from "../backup/catalog/backup-ownership.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
 
 /** The limit for a check that is only part of a command. A bucket lists 1,000 files per request. */
@@ -37,23 +32,49 @@ export async function checkArchiveForCommand(
   return check;
 }
 
+/** The chains in a store, as `vedette backup list` shows them. */
+export interface ListedArchive extends Pick<AofChainCatalog, "own" | "others" | "unreadable"> {
+  /** The owner's chains that restore more with the files behind delete markers. */
+  hidden: ArchiveChain[];
+  check: ArchiveCheck;
+}
+
 /**
- * Returns the chains that restore more with the files behind delete markers.
+ * Reads and checks the chains of all clusters, or only of the one that `--from-cluster` has selected.
  *
- * @param view a store from `includeHidden`
- * @param visible the checked chains of the store itself
+ * @param view the store, or its view from `includeHidden`
  */
-export async function readHiddenChains(
+export async function listArchive(
+  repository: BackupRepository & { ctx: Context },
   view: BackupStore,
-  { owner }: BackupRepository,
-  visible: readonly ArchiveChain[],
-  signal: AbortSignal,
-): Promise<Pick<AofChainCatalog, "own" | "others">> {
-  const { own, others } = await readAofChainCatalog(view, owner, new Set(visible.map(({ id }) => id)));
-  for (const chain of visible.filter(({ damage }) => damage?.problem === "missing")) {
-    const checked = await checkChain(view, chain, { depth: "listing", signal });
-    if (checked.damage?.file !== chain.damage?.file)
-      (isBackupOwnedBy(owner, getAofChainOwnershipFields(chain)) ? own : others).push(checked);
-  }
-  return { own, others };
+): Promise<ListedArchive> {
+  const { owner } = repository;
+  // Nothing needs cleaning up, so a signal can end the process.
+  const options = {
+    depth: "listing",
+    maxSegments: MAX_LISTED_SEGMENTS,
+    signal: new AbortController().signal,
+  } as const;
+  const catalog = await readAofChainCatalog(view, owner);
+  const all = [...catalog.own, ...(owner.source === undefined ? catalog.others : [])];
+  const hidden = all.filter(({ id }) => view.isHidden?.(`${id}.json`) === true);
+  const visible = all.filter((chain) => !hidden.includes(chain));
+  const check = await checkArchiveForCommand(
+    repository,
+    { ...catalog, own: visible, others: [...hidden, ...catalog.others] },
+    options,
+  );
+  for (const chain of check.chains)
+    if (view !== repository.store && chain.damage?.problem === "missing") {
+      const withHidden = await checkChain(view, chain, options);
+      if (withHidden.damage?.file !== chain.damage.file) hidden.push(withHidden);
+    }
+  const isOwn = (chain: ArchiveChain): boolean => catalog.own.some(({ id }) => id === chain.id);
+  return {
+    own: check.chains.filter(isOwn),
+    hidden: hidden.filter(isOwn),
+    others: [...check.chains, ...hidden].filter((chain) => !isOwn(chain)),
+    unreadable: catalog.unreadable,
+    check,
+  };
 }

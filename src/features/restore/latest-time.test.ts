@@ -61,10 +61,14 @@ describe("selectArchiveEnd", () => {
     expect(select({ ...started, source: lost }, [lost], [replacement]).name).toBe("shop-lost");
   });
 
-  it("refuses if any chain is unreadable, or the archive ends in the future", () => {
+  it("refuses if a recent chain is unreadable, or the archive ends in the future", () => {
     const unreadable = [{ id: "chain-2", reason: "chain-2.json: invalid", isNewerFormat: false }];
     expect(() => selectArchiveEnd(started, { own: [replacement], others: [], unreadable }, "")).toThrow(
       "chain-2.json",
+    );
+    const old = [{ ...unreadable[0]!, id: "chain-19691220-000000" }];
+    expect(selectArchiveEnd(started, { own: [replacement], others: [], unreadable: old }, "").until).toBe(
+      50_000,
     );
     expect(() => select(started, [createChain("new", 10, 1e6)], [])).toThrow("in the future");
   });

@@ -18,6 +18,9 @@ import {
   type BackupOwnerIdentity,
 } from "../backup/catalog/backup-ownership.ts";
 import { formatAge } from "../../terminal/text-format.ts";
+import { DamagedBackupError } from "../backup/verification/fetch-rdb.ts";
+import { formatTimestampedId } from "../backup/backup-manifest.ts";
+import { DAY_MS } from "../../base/units.ts";
 import { tryIncludeHiddenBackups } from "../backup/store/backup-store.ts";
 
 /**
@@ -36,9 +39,11 @@ export async function readArchiveEnd(
   const { name, until, newest } = selectArchiveEnd(owner, catalog, `${action} from ${store.location}`);
   for (const id of listIdsWithoutManifest(catalog, newest.origin).filter((each) => each > newest.id))
     for (const { message } of await checkManifest(store, id))
-      throw createRefusalError(
+      throw new DamagedBackupError(
         `${action}: the newest chain in ${store.location} is damaged: ${message}`,
-        advise`put the file back if you have a copy, or repeat the command with --to-time ${formatArchiveTime(until)}`,
+        {
+          next: advise`put the file back if you have a copy; ${vedette`restore --to-time ${formatArchiveTime(until)}`} uses the previous chain`,
+        },
       );
   report(`the archive of ${name} ends at ${formatArchiveTime(until)} (${formatAge(owner.now - until)})`);
   return until;
@@ -58,7 +63,9 @@ export function selectArchiveEnd(
   ];
   const until = findLastRestorableSecond(chains);
   const newest = chains.toSorted((a, b) => a.until - b.until).at(-1);
-  const [skipped] = unreadable;
+  // An ID has the chain's start in local time, and a chain lasts about a day.
+  const earliestId = newest === undefined ? "" : formatTimestampedId("chain", newest.until - 3 * DAY_MS, 1);
+  const skipped = unreadable.find(({ id }) => id > earliestId);
   if (skipped !== undefined)
     throw createRefusalError(
       `${action}: the end of the archive is unknown, because a chain cannot be read: ${skipped.reason}`,

@@ -310,6 +310,7 @@ describe("AOF archive", () => {
     expect(readFileSync(outsideFile, "utf8")).toBe("theirs");
     const { unreadable } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx));
     expect(unreadable).toEqual([
+      { id: chain, reason: expect.stringContaining("not a regular file"), isNewerFormat: false },
       {
         id: "chain-1",
         reason: "chain-1.json: the manifest refers to a file that does not belong to this archive chain",

@@ -43,20 +43,20 @@ export async function fetchRdb(request: FetchRdbRequest, to: string): Promise<vo
   const { manifest, action } = request;
   await assertLocalFreeSpace(dirname(to), manifest.rdb.bytes, action);
   const expected = { ...manifest, plainBytes: manifest.rdb.bytes, plainSha256: manifest.rdb.sha256 };
-  await fetchStoredFile(request, expected, { path: to, flags: "wx", next: DAMAGED_BACKUP_ADVICE });
+  await fetchStoredFile(request, expected, { path: to, next: DAMAGED_BACKUP_ADVICE });
 }
 
 /**
  * Downloads and decodes a file of a backup or the archive to a local path.
  *
- * @param target `next` is the advice for a damaged file
+ * @param target a new file, or with `start` a position in an existing one; `next` is the advice for a damaged file
  * @throws {DamagedBackupError} only if the stored bytes prove it, and never for an error of the store or the local disk
  * @throws {WrongAgeKeyError} if there is no identity, or if the file is intact and no identity matches
  */
 export async function fetchStoredFile(
   { store, identities, action, signal, onBytes }: FetchStoredFileRequest,
   expected: ExpectedFile,
-  { path, flags, next }: { path: string; flags: "wx" | "a"; next: Advice },
+  { path, start, next }: { path: string; start?: number; next?: Advice },
 ): Promise<void> {
   const { file, bytes, sha256, plainBytes, plainSha256 } = expected;
   const description = `${file} in ${store.location}`;
@@ -72,7 +72,11 @@ export async function fetchStoredFile(
       { ...parseEncodingSuffix(file), ...expected },
       identities,
     );
-    await writeStreamToFile(pipeWithCleanup(decoded, plain), path, { flags, signal });
+    await writeStreamToFile(pipeWithCleanup(decoded, plain), path, {
+      flags: start === undefined ? "wx" : "r+",
+      start,
+      signal,
+    });
   } catch (cause) {
     signal.throwIfAborted();
     if (isStoreError(cause)) throw cause;
@@ -93,8 +97,8 @@ export async function fetchStoredFile(
   }
   if (stored.bytes !== bytes)
     throw createDamageError(`has ${stored.bytes} bytes, but its manifest records ${bytes}`);
-  if (stored.sha256() !== sha256 || (plainSha256 !== undefined && plain.sha256() !== plainSha256))
-    throw createDamageError(mismatch);
+  const isPlainIntact = plain.bytes === plainBytes && (plainSha256 ?? plain.sha256()) === plain.sha256();
+  if (stored.sha256() !== sha256 || !isPlainIntact) throw createDamageError(mismatch);
 }
 
 /** Returns true if gunzip, age or a size limit has rejected the data. An error with any other code comes from the local disk. */
