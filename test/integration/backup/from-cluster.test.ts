@@ -125,6 +125,19 @@ it("refuses --to-time latest if a chain's manifest is unreadable", async () => {
   });
 });
 
+it("reports that `latest` is ambiguous if a newer backup has lost its data file", async () => {
+  const dir = createDir();
+  cpSync(store, join(dir, "store"), { recursive: true });
+  const id = "dump-29990101-000000";
+  const manifest = JSON.parse(readFileSync(join(store, `${lost.id}.json`), "utf8").replaceAll(lost.id, id));
+  writeFileSync(
+    join(dir, "store", `${id}.json`),
+    JSON.stringify({ ...manifest, time: new Date().toISOString() }),
+  );
+  const args = ["latest", "--from-cluster", lost.name, "--store", "store", "--dry-run"];
+  expect((await runVedetteAsync(dir, "restore", ...args)).err).toContain("its data file is missing");
+});
+
 it("restores with read-only credentials, although the cluster is configured to archive into that bucket", async () => {
   const { location } = await createReadOnlyBucket();
   const cluster = await LiveCluster.create(getYaml({ ...ARCHIVE_SETTINGS, s3: { url: location } }));
