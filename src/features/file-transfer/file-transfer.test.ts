@@ -25,6 +25,9 @@ it("maps local input and output files to pod paths with the same names", () => {
     `restore --identity ${key} /state/uploads/v/0/dump.rdb.age --inspect --identity /tmp/uploads/v/1/key -- GET a`,
   );
   expect(rewriteForPod("support-bundle", {})).toBe("support-bundle --out /state/uploads/v/0/");
+  expect(rewriteForPod("backup download latest", { out: join(dir, "a.rdb") })).toBe(
+    "backup download latest --out /state/uploads/v/0/a.rdb",
+  );
   expect(rewriteForPod("drill kill", { report: join(dir, "a.html") })).toBe(
     "drill kill --report /state/uploads/v/0/a.html",
   );
