@@ -1,7 +1,7 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import { getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
-import { readBackupCatalog } from "../backup/catalog/backup-catalog.ts";
+import { listBackupsWithoutData, readBackupCatalog } from "../backup/catalog/backup-catalog.ts";
 import { groupBackupsByOriginCluster, toForeignBackupsJson } from "../backup/catalog/backup-ownership.ts";
 import { getBackupOwnershipFields, toBackupListJson } from "../backup/backup-manifest.ts";
 import { toArchiveJson } from "../archive/archive-origins.ts";
@@ -38,7 +38,9 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
     io.log(
       `warning: ${store.location} has none of the files that this cluster has stored there; is its disk mounted?`,
     );
-  const { backups, others, unreadable, orphanedFiles, hidden } = await readBackupCatalog(store, owner);
+  const catalog = await readBackupCatalog(store, owner);
+  const { others, unreadable, orphanedFiles, hidden } = catalog;
+  const backups = [...catalog.backups, ...listBackupsWithoutData(owner, catalog)];
   const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
   const hiddenBackups = backups.filter(({ id }) => hidden.has(id));
   const archive = await listArchive({ ctx, store: opened.store, owner }, store);

@@ -9,6 +9,7 @@ import {
   type BackupManifest,
 } from "../backup/backup-manifest.ts";
 import {
+  listBackupsWithoutData,
   readBackupCatalog,
   type BackupCatalog,
   type BackupRepository,
@@ -64,6 +65,7 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   };
   const signal = createInterruptAbortSignal(io, "verifying backups");
   const verified = await verifyBackups(ctx, request, signal);
+  if (catalog !== null) verified.push(...listBackupsWithoutData(owner, catalog));
   const copies: VerifiedCopy[] = [];
   for (const copy of namedCopies) copies.push(await verifySafetyCopy(ctx, { store, owner }, copy, signal));
   const chains = await readAofChainCatalog(store, owner);

@@ -18,6 +18,8 @@ import {
   findBackup,
   includeHiddenBackup,
   assertNoForeignBackups,
+  listBackupsWithoutData,
+  selectBackupsToModify,
 } from "./backup-catalog.ts";
 import {
   isBackupOwnedBy,
@@ -75,7 +77,7 @@ describe("backup catalog", () => {
       backups: [newer, older],
       others: [other],
       unreadable: [{ id: "dump-8", reason: "dump-8.json: the manifest is corrupted", isNewerFormat: false }],
-      withoutData: [createOwnBackup("dump-4")],
+      withoutData: [expect.objectContaining({ id: "dump-4" })],
       orphanedFiles: ["dump-9.rdb", "dump-copy.json"],
       hidden: new Set(),
     });
@@ -97,6 +99,22 @@ describe("backup catalog", () => {
       orphanedFiles: [],
       hidden: new Set(),
     });
+  });
+
+  it("refuses latest if the newest backup has lost its data file, and lets the operator delete that backup", async () => {
+    const newer = createOwnBackup("dump-2", { time: "2026-01-03T03:04:05.000Z" });
+    const foreign = createManifestFixture("dump-3", { cluster: "other", time: "2026-01-04T03:04:05.000Z" });
+    await storeBackups(createOwnBackup("dump-1"), newer, foreign);
+    const repository = { store, owner: createOwner() };
+    await store.delete(foreign.file);
+    expect((await findBackup(repository, "latest", "x")).id).toBe("dump-2");
+    await store.delete(newer.file);
+    await expect(resolveLatestBackup(repository)).rejects.toThrow(`cannot find its data file ${newer.file}`);
+    const catalog = await readBackupCatalog(store, repository.owner);
+    expect(listBackupsWithoutData(repository.owner, catalog)).toMatchObject([
+      { id: "dump-2", verified: { ok: false, problems: [`the backup file ${newer.file} is missing`] } },
+    ]);
+    expect(selectBackupsToModify(repository, catalog, ["dump-2"], "x")).toMatchObject([{ id: "dump-2" }]);
   });
 
   it("finds visible backups when the store refuses to list hidden versions", async () => {

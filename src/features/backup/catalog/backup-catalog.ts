@@ -30,7 +30,7 @@ export interface BackupCatalog {
   others: BackupManifest[];
   /** Backups whose manifest cannot be read, so their owner is unknown. */
   unreadable: UnreadableManifest[];
-  /** Backups of any cluster that have a manifest but no data file. */
+  /** Backups of any cluster that have a manifest but no data file. They are marked as failed. */
   withoutData: BackupManifest[];
   /** Names of files that belong to no backup, such as a data file without a manifest. */
   orphanedFiles: string[];
@@ -86,7 +86,10 @@ export async function readBackupCatalog(
     backups: [...own],
     others: newestFirst.filter((backup) => !own.has(backup)),
     unreadable,
-    withoutData: found.filter(({ file }) => !sizes.has(file)),
+    // A bucket can expire the two files of a deleted backup at different times.
+    withoutData: found
+      .filter(({ id, file }) => !sizes.has(file) && !hiddenFiles.has(`${id}.json`))
+      .map((manifest) => withProblem(manifest, `the backup file ${manifest.file} is missing`)),
     orphanedFiles: strays,
     hidden,
   };
@@ -103,10 +106,28 @@ export function isFutureBackup({ now }: Pick<BackupOwnerIdentity, "now">, { time
  */
 function withSizeCheck(manifest: BackupManifest, bytes: number): BackupManifest {
   if (bytes === manifest.bytes) return manifest;
+  return withProblem(
+    manifest,
+    `the backup file has ${bytes} bytes, but the manifest records ${manifest.bytes}`,
+  );
+}
+
+function withProblem(manifest: BackupManifest, problem: string): BackupManifest {
   const emptyResult = { at: manifest.time, keys: {}, samples: 0, digest: null, ms: 0 };
-  const problem = `the backup file has ${bytes} bytes, but the manifest records ${manifest.bytes}`;
   const problems = [...(manifest.verified?.problems ?? []), problem];
   return { ...manifest, verified: { ...emptyResult, ...manifest.verified, ok: false, problems } };
+}
+
+/** Returns the backups without a data file that `latest` and `--all` would otherwise apply to, newest first. */
+export function listBackupsWithoutData(
+  owner: BackupOwnerIdentity,
+  { backups, others, withoutData }: BackupCatalog,
+): BackupManifest[] {
+  const own = withoutData.filter((backup) => isBackupOwnedBy(owner, getBackupOwnershipFields(backup)));
+  const foreign = withoutData.filter((backup) => !own.includes(backup));
+  return selectRestoreCandidates(owner, [...backups, ...own], [...others, ...foreign])
+    .filter((backup) => withoutData.includes(backup))
+    .toSorted((a, b) => b.time.localeCompare(a.time));
 }
 
 /**
@@ -138,7 +159,7 @@ export async function findBackup(
  * is a hidden backup only if no verified one is visible.
  *
  * @throws VedetteError if there is no such backup; the message describes the available ones. Also if the backup has a
- *   newer format or the store refuses it, or if such a backup may be the latest one.
+ *   newer format or no data file, or the store refuses it, or if such a backup may be the latest one.
  */
 export function selectBackup(
   repository: BackupRepository,
@@ -170,12 +191,17 @@ export function selectBackup(
         next: advise`make that file readable, or pass the ID of another backup from ${vedette`backup list`}`,
       },
     );
-  if (found !== undefined) return found;
-  const withoutData = catalog.withoutData.find((backup) => backup.id === id);
+  const withoutData =
+    id === "latest"
+      ? listBackupsWithoutData(owner, catalog).find(
+          (backup) => backup.time > (found?.time ?? "") && !isFutureBackup(owner, backup),
+        )
+      : catalog.withoutData.find((backup) => backup.id === id);
   if (withoutData !== undefined)
     throw new VedetteError(`${action}: cannot find its data file ${withoutData.file} in ${store.location}`, {
-      next: advise`run ${vedette`backup list`} to choose another backup`,
+      next: advise`put the file back if you have a copy, or pass the ID of another backup from ${vedette`backup list`}`,
     });
+  if (found !== undefined) return found;
   if (unreadableMatch !== undefined)
     throw new VedetteError(`${action}: ${id} in ${store.location} is unreadable: ${unreadableMatch.reason}`, {
       next: advise`run ${vedette`backup list`} to choose another backup; if only the manifest is damaged, pass the path of the backup's data file to ${vedette`restore`}`,
@@ -210,7 +236,10 @@ export function selectBackupsToModify(
   ids: readonly string[],
   action: string,
 ): BackupManifest[] {
-  const chosen = [...new Set(ids)].map((id) => selectBackup(repository, catalog, id, action));
+  const chosen = [...new Set(ids)].map(
+    (id) =>
+      catalog.withoutData.find((backup) => backup.id === id) ?? selectBackup(repository, catalog, id, action),
+  );
   assertNoForeignBackups(repository.owner, chosen, action);
   return chosen;
 }
