@@ -89,10 +89,11 @@ export function getAofChainOwnershipFields(chain: ArchiveChain): BackupOwnership
   return { id, cluster, origin, time: from, bytes: getAofChainBytes(chain) };
 }
 
-/** Reads a chain's manifest. Returns null if it does not exist, and throws if it is unreadable. */
+/** Reads a chain's manifest. Returns null if it does not exist or describes another chain, and throws if it is unreadable. */
 export async function readAofChainManifest(store: BackupStore, id: string): Promise<ArchiveChain | null> {
   const text = await store.read(`${id}.json`, MAX_CHAIN_MANIFEST_BYTES);
-  return text === null ? null : parseArchiveChainManifest(text);
+  const chain = text === null ? null : parseArchiveChainManifest(text);
+  return chain?.id === id ? chain : null;
 }
 
 /** Creates or replaces a chain's manifest in the store. */

@@ -13,6 +13,7 @@ import { ArchiveFixture, CHAIN_START } from "../../../test/support/archive-fixtu
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
 import { StoreAccessError } from "../backup/store/backup-store.ts";
 import { DamagedBackupError } from "../backup/verification/fetch-rdb.ts";
+import { readArchiveEnd } from "../restore/latest-time.ts";
 import { formatArchiveTime, listRecoveryWindows } from "./archive-chain.ts";
 import { readAofChainCatalog, readAofChainManifest } from "./chain-store.ts";
 import { checkArchive, recordArchiveDamage, type ArchiveCheckOptions } from "./check-archive.ts";
@@ -71,6 +72,12 @@ describe.each(Object.entries(DAMAGE))("a segment that was %s", (_, damage) => {
   );
 });
 
+it("names the first of several consecutive segments that were overwritten", async () => {
+  const archive = await createArchive(8);
+  for (const number of [3, 4, 5]) flipBit(archive.getSegmentPath(number));
+  expect((await check(archive)).damage).toMatchObject([{ file: basename(archive.getSegmentPath(3)) }]);
+});
+
 it("reads neither pages nor segments of an intact chain", async () => {
   const archive = await createArchive();
   const [read, open] = [vi.spyOn(archive.store, "read"), vi.spyOn(archive.store, "open")];
@@ -102,6 +109,48 @@ it("restores no time from a chain whose base or manifest is gone or corrupted", 
     expect((await check(archive)).damage).toMatchObject([{ file: manifest, restorableUntil: null }]);
   }
   expect(await listIncidents(archive)).toHaveLength(2);
+});
+
+describe("the newest of two chains", () => {
+  async function createChains() {
+    const archive = await createArchive(2);
+    const older = JSON.stringify(archive.chain).replaceAll("-080000-", "-070000-");
+    writeFileSync(join(archive.dir, `${archive.chain.id.replace("-080000-", "-070000-")}.json`), older);
+    await archive.extend(2);
+    return { archive, older, file: `${archive.chain.id}.json` };
+  }
+
+  it("is damaged if the other chain's manifest has replaced its own", async () => {
+    const { archive, older, file } = await createChains();
+    writeFileSync(join(archive.dir, file), older);
+    expect((await check(archive)).damage).toContainEqual(expect.objectContaining({ file }));
+    await expect(readArchiveEnd(archive, "restoring", () => {})).rejects.toThrow(file);
+  });
+
+  it("is not skipped if the store fails while its missing manifest is checked", async () => {
+    const { archive, file } = await createChains();
+    const read = archive.store.read.bind(archive.store);
+    let reads = 0;
+    vi.spyOn(archive.store, "read").mockImplementation(async (name, maxBytes) => {
+      if (name !== file) return read(name, maxBytes);
+      if (++reads > 1) throw new StoreAccessError("503");
+      return null;
+    });
+    await expect(readArchiveEnd(archive, "restoring", () => {})).rejects.toThrow("503");
+  });
+});
+
+it("refuses latest if an earlier version of the manifest was put back, but not after a killed run", async () => {
+  const archive = await createArchive(2);
+  const path = join(archive.dir, `${archive.chain.id}.json`);
+  const [earlier, { until }] = [readFileSync(path), archive.chain];
+  const readEndAfterOneMoreRun = async (): Promise<number> => {
+    await archive.extend(1);
+    writeFileSync(path, earlier);
+    return readArchiveEnd(archive, "restoring", () => {});
+  };
+  expect(await readEndAfterOneMoreRun()).toBe(until);
+  await expect(readEndAfterOneMoreRun()).rejects.toThrow("is an earlier version");
 });
 
 it("does not take the base of a chain that is starting for damage", async () => {

@@ -85,7 +85,11 @@ export function listIdsWithoutManifest(
     : ids.filter((id) => !known.has(id) && id.includes(`-${origin.id.slice(0, 8)}`));
 }
 
-/** Reports a manifest that is corrupted, or missing although the chain has segments. A new chain stores its base first. */
+/**
+ * Reports a manifest that is corrupted, or missing or replaced although the chain has segments. A new chain stores its base first.
+ *
+ * @throws if the store is unreachable or throttles
+ */
 export async function checkManifest(store: BackupStore, id: string): Promise<DamageReport[]> {
   const file = `${id}.json`;
   const report = (problem: string): DamageReport[] => [
@@ -99,12 +103,16 @@ export async function checkManifest(store: BackupStore, id: string): Promise<Dam
   try {
     if ((await readAofChainManifest(store, id)) !== null) return [];
   } catch (error) {
+    if (isStoreOutage(error)) throw error;
     if (isStoreError(error) || error instanceof NewerManifestError) return [];
     return report("is corrupted");
   }
   const listing = await listChainFiles(store, id);
-  const isMissing = !listing.has(file) && [...listing.keys()].some((name) => isSegmentFile(id, name));
-  return isMissing && (await store.isListingComplete?.()) !== false ? report("is missing") : [];
+  const hasSegments = [...listing.keys()].some((name) => isSegmentFile(id, name));
+  if (!hasSegments || (await store.isListingComplete?.()) === false) return [];
+  if (!listing.has(file)) return report("is missing");
+  // The chain may have started since the first read.
+  return (await readAofChainManifest(store, id)) === null ? report("describes another chain") : [];
 }
 
 /**

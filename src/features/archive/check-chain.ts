@@ -60,6 +60,12 @@ async function findDamage(
       return compareChecksum(store, each, signal);
     return chain.damage?.file === each.file && chain.damage.problem === "checksum" ? chain.damage : null;
   });
+  // Of several neighbors that were overwritten together, only the last one is out of order.
+  for (let first = altered.findIndex((each) => each !== null); first > 0; first--) {
+    const previous = listed[first - 1];
+    if (previous === undefined || previous.bytes > MAX_SUSPECT_BYTES) break;
+    if ((altered[first - 1] = await compareChecksum(store, previous, signal)) === null) break;
+  }
   const problem = altered.find((each) => each !== null) ?? unlisted ?? index.lostPage;
   return problem === null ? undefined : toChainDamage(chain, index, problem);
 }

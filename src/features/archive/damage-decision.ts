@@ -1,6 +1,7 @@
 import type { Incident } from "../../cluster/incident.ts";
 import type { BackupStoreFile } from "../backup/store/backup-store.ts";
 import {
+  countSegments,
   formatArchiveTime,
   getLastArchivedCommandTime,
   isIndexPageFile,
@@ -34,7 +35,7 @@ export function matchesListing({ id, base, paged, segments }: ArchiveChain, list
   if (findFirstSizeProblem([base, ...segments], listing) !== null) return false;
   if (paged === undefined) return true;
   const files = [...listing.values()];
-  const getNumber = ({ name }: BackupStoreFile): number => Number.parseInt(name.slice(id.length + 1), 10);
+  const getNumber = ({ name }: BackupStoreFile): number => getSegmentNumber(id, name);
   const pagedFiles = files.filter((file) => isSegmentFile(id, file.name) && getNumber(file) <= paged.count);
   const hasTotals = (group: readonly BackupStoreFile[], count: number, bytes: number): boolean =>
     group.length === count && group.reduce((sum, file) => sum + file.bytes, 0) === bytes;
@@ -43,6 +44,17 @@ export function matchesListing({ id, base, paged, segments }: ArchiveChain, list
     new Set(pagedFiles.map(getNumber)).size === paged.count &&
     hasTotals(pagedFiles, paged.count, paged.bytes) &&
     hasTotals(pages, paged.pageCount, paged.pageBytes)
+  );
+}
+
+function getSegmentNumber(id: string, name: string): number {
+  return Number.parseInt(name.slice(id.length + 1), 10);
+}
+
+/** Returns true if a manifest is older than the segments in a listing that preceded it. A killed run leaves only one unlisted segment. */
+export function isManifestOutdated(chain: ArchiveChain, listing: ChainListing): boolean {
+  return [...listing.keys()].some(
+    (name) => isSegmentFile(chain.id, name) && getSegmentNumber(chain.id, name) > countSegments(chain) + 1,
   );
 }
 

@@ -10,7 +10,13 @@ import {
   type ArchiveChain,
 } from "../archive/archive-chain.ts";
 import { formatLabeledWindow, listLabeledWindows } from "../archive/archive-origins.ts";
-import { readAofChainCatalog, type AofChainCatalog } from "../archive/chain-store.ts";
+import {
+  listChainFiles,
+  readAofChainCatalog,
+  readAofChainManifest,
+  type AofChainCatalog,
+} from "../archive/chain-store.ts";
+import { isManifestOutdated } from "../archive/damage-decision.ts";
 import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
 import {
   formatOriginName,
@@ -45,6 +51,18 @@ export async function readArchiveEnd(
           next: advise`put the file back if you have a copy; ${vedette`restore --to-time ${formatArchiveTime(until)}`} uses the previous chain`,
         },
       );
+  const listing = await listChainFiles(store, newest.id);
+  // An active chain may have grown since its manifest was read.
+  if (
+    isManifestOutdated(newest, listing) &&
+    isManifestOutdated((await readAofChainManifest(store, newest.id)) ?? newest, listing)
+  )
+    throw new DamagedBackupError(
+      `${action}: ${newest.id}.json in ${store.location} is an earlier version, which lacks the newest segments of its chain`,
+      {
+        next: advise`put the newest version back if you have it; ${vedette`restore --to-time ${formatArchiveTime(until)}`} uses the segments that it lists`,
+      },
+    );
   report(`the archive of ${name} ends at ${formatArchiveTime(until)} (${formatAge(owner.now - until)})`);
   return until;
 }
