@@ -140,6 +140,17 @@ describe("the newest of two chains", () => {
   });
 });
 
+it("refuses latest if a chain without a manifest was stored later, although its ID is lower", async () => {
+  const archive = await createArchive(2);
+  const id = archive.chain.id.replace("-080000-", "-075959-");
+  const path = join(archive.dir, `${id}.000001.aof.gz`);
+  writeFileSync(path, "segment");
+  flipBit(path, 0);
+  expect(await readArchiveEnd(archive, "restoring", () => {})).toBe(archive.chain.until);
+  flipBit(path);
+  await expect(readArchiveEnd(archive, "restoring", () => {})).rejects.toThrow(`${id}.json is missing`);
+});
+
 it("refuses latest if an earlier version of the manifest was put back, but not after a killed run", async () => {
   const archive = await createArchive(2);
   const path = join(archive.dir, `${archive.chain.id}.json`);

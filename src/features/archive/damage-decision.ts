@@ -58,6 +58,14 @@ export function isManifestOutdated(chain: ArchiveChain, listing: ChainListing): 
   );
 }
 
+/** Returns when the last file of a chain was stored (Unix ms), except for its manifest, which a check can rewrite. */
+export function getLastStoredTime(listing: ChainListing): number {
+  return [...listing.values()].reduce(
+    (last, { name, modifiedAt = 0 }) => (name.endsWith(".json") ? last : Math.max(last, modifiedAt)),
+    0,
+  );
+}
+
 /** Returns the first of these files that a listing lacks, or has with another size. */
 export function findFirstSizeProblem(
   files: readonly IndexedFile[],

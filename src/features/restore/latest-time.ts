@@ -16,7 +16,7 @@ import {
   readAofChainManifest,
   type AofChainCatalog,
 } from "../archive/chain-store.ts";
-import { isManifestOutdated } from "../archive/damage-decision.ts";
+import { getLastStoredTime, isManifestOutdated } from "../archive/damage-decision.ts";
 import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
 import {
   formatOriginName,
@@ -43,7 +43,11 @@ export async function readArchiveEnd(
   const store = await tryIncludeHiddenBackups(visible, ["chain-"], report);
   const catalog = await readAofChainCatalog(store, owner);
   const { name, until, newest } = selectArchiveEnd(owner, catalog, `${action} from ${store.location}`);
-  for (const id of listIdsWithoutManifest(catalog, newest.origin).filter((each) => each > newest.id))
+  const listing = await listChainFiles(store, newest.id);
+  for (const id of listIdsWithoutManifest(catalog, newest.origin)) {
+    // An ID has the chain's start, which can precede that of the chain that it replaces.
+    if (id < newest.id && getLastStoredTime(await listChainFiles(store, id)) <= getLastStoredTime(listing))
+      continue;
     for (const { message } of await checkManifest(store, id))
       throw new DamagedBackupError(
         `${action}: the newest chain in ${store.location} is damaged: ${message}`,
@@ -51,7 +55,7 @@ export async function readArchiveEnd(
           next: advise`put the file back if you have a copy; ${vedette`restore --to-time ${formatArchiveTime(until)}`} uses the previous chain`,
         },
       );
-  const listing = await listChainFiles(store, newest.id);
+  }
   // An active chain may have grown since its manifest was read.
   if (
     isManifestOutdated(newest, listing) &&
