@@ -183,6 +183,28 @@ it("remembers bit rot that only the content shows, once, until the file is put b
   expect((await readAofChainManifest(archive.store, archive.chain.id))?.damage).toBeUndefined();
 });
 
+it("opens another incident if a file is lost again after it was put back and acknowledged", async () => {
+  const archive = await createArchive(3);
+  const path = archive.getSegmentPath(2);
+  const original = readFileSync(path);
+  rmSync(path);
+  await check(archive);
+  const acknowledgment = { by: "operator", at: 1, reason: "known" };
+  const acknowledged = (await listIncidents(archive)).map((each) => ({ ...each, acknowledgment }));
+  await archive.ctx.runtime.store.write(INCIDENTS_RECORD, acknowledged);
+  await check(archive);
+  writeFileSync(path, original);
+  await check(archive);
+  expect(await listIncidents(archive)).toEqual(acknowledged);
+  rmSync(path);
+  await check(archive);
+  await check(archive);
+  expect((await listIncidents(archive)).map((each) => each.acknowledgment)).toEqual([
+    acknowledgment,
+    undefined,
+  ]);
+});
+
 it("finds no damage and records nothing while the store fails, or a host does not reply", async () => {
   const archive = await createArchive(3);
   const before = readdirSync(archive.dir).map((name) => readFileSync(join(archive.dir, name), "hex"));

@@ -4,7 +4,7 @@ import { mapConcurrently } from "../../base/map-concurrently.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import type { BackupOrigin } from "../../state/backup-origin.ts";
-import { recordIncident } from "../../state/incident-record.ts";
+import { INCIDENTS_RECORD, recordIncident } from "../../state/incident-record.ts";
 import { NewerManifestError } from "../backup/backup-manifest.ts";
 import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
 import { isStoreError, isStoreOutage, type BackupStore } from "../backup/store/backup-store.ts";
@@ -137,7 +137,10 @@ export async function recordArchiveDamage(
   const exempt = new Set(chains.filter(isExempt).map(({ id }) => id));
   const reports = damage.filter(({ chain }) => !exempt.has(chain));
   const event = { kind: "archive-damage", by: "vedette backup archive" } as const;
-  for (const report of reports) await recordIncident(ctx.runtime.store, toDamageIncident(report, now), event);
+  for (const report of reports) {
+    const incidents = (await ctx.runtime.store.read(INCIDENTS_RECORD)) ?? [];
+    await recordIncident(ctx.runtime.store, toDamageIncident(report, { before, incidents, now }), event);
+  }
   const changed = chains.filter(
     ({ id, damage: found }) =>
       !exempt.has(id) && !isDeepStrictEqual(found, before.find((each) => each.id === id)?.damage),

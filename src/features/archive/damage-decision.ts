@@ -148,7 +148,31 @@ export function listDamageReports(chains: readonly ArchiveChain[]): DamageReport
   });
 }
 
-/** Returns the incident for a damaged file. Its ID depends only on the file, so that each check finds the same one. */
-export function toDamageIncident({ file, message }: DamageReport, now: number): Incident {
-  return { id: `archive-damage-${file}`, kind: "archive-damage", time: now, node: null, message };
+/**
+ * Returns the incident for a damaged file. Each check finds the same one, unless the file was put back and acknowledged, and is
+ * damaged again.
+ *
+ * @param before the chains as they were read for the check
+ */
+export function toDamageIncident(
+  { chain, file, message }: DamageReport,
+  {
+    before,
+    incidents,
+    now,
+  }: { before: readonly ArchiveChain[]; incidents: readonly Incident[]; now: number },
+): Incident {
+  const id = `archive-damage-${file}`;
+  const earlier = incidents.filter((each) => each.id.startsWith(id));
+  const isRepeated =
+    before.some((each) => each.id === chain && each.damage?.file !== file) &&
+    earlier.length > 0 &&
+    earlier.every(({ acknowledgment }) => acknowledgment !== undefined);
+  return {
+    id: isRepeated ? `${id}-${earlier.length + 1}` : id,
+    kind: "archive-damage",
+    time: now,
+    node: null,
+    message,
+  };
 }
