@@ -65,7 +65,10 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   };
   const signal = createInterruptAbortSignal(io, "verifying backups");
   const verified = await verifyBackups(ctx, request, signal);
-  if (catalog !== null) verified.push(...listBackupsWithoutData(owner, catalog));
+  for (const backup of catalog === null ? [] : listBackupsWithoutData(owner, catalog)) {
+    ctx.report(`verifying ${backup.id}: its data file ${backup.file} is missing`);
+    verified.push(backup);
+  }
   const copies: VerifiedCopy[] = [];
   for (const copy of namedCopies) copies.push(await verifySafetyCopy(ctx, { store, owner }, copy, signal));
   const chains = await readAofChainCatalog(store, owner);
