@@ -51,9 +51,6 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
       !isFutureBackup(owner, each),
   );
   const newerUnreadable = unreadable.find(({ id }) => id > newest.id);
-  const newerWithoutData = catalog.withoutData.find(
-    (each) => hasSameOriginAs(newest)(each) && each.time > newest.time && !isFutureBackup(owner, each),
-  );
   // IDs are in the local time of a host, so a lower ID does not prove that a backup is older.
   const inNewerFormat = unreadable.find(({ isNewerFormat }) => isNewerFormat);
   const futureDated = backups.find((each) => isFutureBackup(owner, each));
@@ -90,7 +87,6 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
   const ambiguities = [
     newerUnreadable &&
       `${newerUnreadable.id} is newer than ${newest.id}, but is unreadable: ${newerUnreadable.reason}`,
-    newerWithoutData && `${newerWithoutData.id} is newer than ${newest.id}, but its data file is missing`,
     withLaterWrites && `${withLaterWrites.id} is older than ${newest.id}, but its source had later writes`,
     ofPredecessor &&
       `the newest verified backup, ${newest.id}, has no keys, but ${ofPredecessor.id}, from the cluster ${formatOriginName(ofPredecessor)}, has ${formatTotalKeys(ofPredecessor.expected.keys)}`,

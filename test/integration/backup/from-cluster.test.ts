@@ -125,7 +125,7 @@ it("refuses --to-time latest if a chain's manifest is unreadable", async () => {
   });
 });
 
-it("reports that `latest` is ambiguous if a newer backup has lost its data file", async () => {
+it("refuses `latest` if a newer backup has lost its data file", async () => {
   const dir = createDir();
   cpSync(store, join(dir, "store"), { recursive: true });
   const id = "dump-29990101-000000";
@@ -135,7 +135,7 @@ it("reports that `latest` is ambiguous if a newer backup has lost its data file"
     JSON.stringify({ ...manifest, time: new Date().toISOString() }),
   );
   const args = ["latest", "--from-cluster", lost.name, "--store", "store", "--dry-run"];
-  expect((await runVedetteAsync(dir, "restore", ...args)).err).toContain("its data file is missing");
+  expect((await runVedetteAsync(dir, "restore", ...args)).err).toContain("cannot find its data file");
 });
 
 it("restores with read-only credentials, although the cluster is configured to archive into that bucket", async () => {
