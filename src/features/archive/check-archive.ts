@@ -96,7 +96,7 @@ export async function checkManifest(store: BackupStore, id: string): Promise<Dam
     {
       chain: id,
       file,
-      message: `${file} ${problem}, so its chain cannot restore any time`,
+      message: `${file} ${problem}, so its chain cannot restore any time; its files (${id}.*) stay until you delete them`,
       restorableUntil: null,
     },
   ];

@@ -67,6 +67,11 @@ export async function readArchiveEnd(
         next: advise`put the newest version back if you have it; ${vedette`restore --to-time ${formatArchiveTime(until)}`} uses the segments that it lists`,
       },
     );
+  if (newest.ended !== null)
+    report(
+      `warning: ${newest.id} was closed, but the store has no later chain; if that one was deleted, the cluster had later writes`,
+      { level: "warn" },
+    );
   report(`the archive of ${name} ends at ${formatArchiveTime(until)} (${formatAge(owner.now - until)})`);
   return until;
 }
