@@ -2,7 +2,12 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import { getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
 import { listBackupsWithoutData, readBackupCatalog } from "../backup/catalog/backup-catalog.ts";
-import { groupBackupsByOriginCluster, toForeignBackupsJson } from "../backup/catalog/backup-ownership.ts";
+import {
+  formatOriginName,
+  groupBackupsByOriginCluster,
+  toForeignBackupsJson,
+  type BackupOwnerIdentity,
+} from "../backup/catalog/backup-ownership.ts";
 import { getBackupOwnershipFields, toBackupListJson } from "../backup/backup-manifest.ts";
 import { toArchiveJson } from "../archive/archive-origins.ts";
 import { tryIncludeHiddenBackups } from "../backup/store/backup-store.ts";
@@ -68,15 +73,13 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
       unreadableNodes: safetyCopies?.unknown ?? null,
     });
   else {
+    const allUnreadable = [...unreadable, ...archive.unreadable];
+    // A reader of another cluster's store, or a replacement that is still empty, must not be told to create a backup.
+    const isReader = !hasNodes || foreignBackups.length > 0;
     io.out(
-      renderBackupTable(
-        backups,
-        store.location,
-        now,
-        io.colors,
-        [...unreadable, ...archive.unreadable],
-        hidden,
-      ) +
+      (isReader && backups.length + allUnreadable.length === 0
+        ? describeStoreWithoutOwnBackups(store.location, owner, hasNodes, foreignBackups.length)
+        : renderBackupTable(backups, store.location, now, io.colors, allUnreadable, hidden)) +
         renderRestorableTimeRanges(owner, chains) +
         (chains.length === 0
           ? ""
@@ -98,4 +101,18 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
       io.log(`files that do not belong to any backup: ${orphanedFiles.join(", ")}`);
   }
   return 0;
+}
+
+/** Returns the line that replaces an empty table of backups. */
+function describeStoreWithoutOwnBackups(
+  location: string,
+  { source }: BackupOwnerIdentity,
+  hasNodes: boolean,
+  otherClusterCount: number,
+): string {
+  if (source !== undefined) return `no backups of ${formatOriginName(source)} in ${location}`;
+  if (hasNodes) return `no backups of this cluster in ${location}`;
+  return otherClusterCount === 0
+    ? `no backups in ${location}; check that this is the store that the cluster has used`
+    : `the clusters in ${location}:`;
 }

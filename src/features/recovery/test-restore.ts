@@ -119,7 +119,11 @@ type LoadRequest = RestoreTestRequest & Omit<RestoreSourceRequest, "source">;
 async function replayArchive(request: LoadRequest, archivedUntil: number | null): Promise<RestoredData> {
   const { ctx, owner, action } = request;
   const time = await readArchiveEnd(request, action, ctx.report);
-  const { keys } = await prepareRestoreSource({ ...request, source: formatArchiveTime(time) });
+  const { keys } = await prepareRestoreSource({
+    ...request,
+    source: formatArchiveTime(time),
+    acceptsEmpty: true,
+  });
   const intervalMs = ctx.topology.backup.archiveIntervalMs;
   const staleness = describeStaleArchive(time, { now: owner.now, intervalMs, archivedUntil });
   return { backup: null, time, keys, staleness };

@@ -72,7 +72,7 @@ export async function readArchiveEnd(
       `warning: ${newest.id} was closed, but the store has no later chain; if that one was deleted, the cluster had later writes`,
       { level: "warn" },
     );
-  report(`the archive of ${name} ends at ${formatArchiveTime(until)} (${formatAge(owner.now - until)})`);
+  report(`the archive of ${name} ends at ${formatArchiveTime(until)} (${formatAge(owner.now - until)} ago)`);
   return until;
 }
 

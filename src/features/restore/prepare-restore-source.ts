@@ -47,7 +47,7 @@ export async function prepareRestoreSource(request: RestoreSourceRequest): Promi
     ? measureRdb(request, file.rdb)
     : measureBackup(request, manifest, file.rdb, server));
   const data = { ...file, ...contents, ...(damage.length > 0 && { ignoredProblems: damage }) };
-  if (warningIfEmpty !== undefined && sumKeyCounts(data.keys) === 0)
+  if (warningIfEmpty !== undefined && !request.acceptsEmpty && sumKeyCounts(data.keys) === 0)
     request.ctx.report(warningIfEmpty, { level: "warn" });
   const warnings = [...(data.warnings ?? []), ...(await listOneWayWarnings(data.rdb, server))];
   const expiredCount = await checkRdbIntegrity(request, data.rdb);

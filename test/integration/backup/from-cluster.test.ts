@@ -85,6 +85,7 @@ it("lists, verifies and restores another cluster's data without an import, and c
   const from = ["--from-cluster", lost.name];
   const readOrder = () => run("connect-master", "--", "GET", "order");
 
+  expect(await run("backup", "list")).toContain(`no backups of this cluster in ${store}\n`);
   expect(await run("backup", "list", "--from-cluster", lost.cluster)).toContain(lost.id);
   await expect(run("backup", "list", "--from-cluster", "other")).rejects.toThrow(
     `specify one of ${lost.name}`,
@@ -165,7 +166,9 @@ it("reads a bucket on a workstation, before a cluster exists on hosts or Kuberne
     [createDir(), "--store", bucket.location, "--from-cluster", lost.cluster],
   ] as [string, ...string[]][]) {
     const run = createRunner(dir);
-    expect(await run("backup", "list", ...options)).toContain(lost.id);
+    const list = await run("backup", "list", ...options);
+    expect(list).toContain(lost.id);
+    expect(list).not.toContain("no backups");
     expect(await run("backup", "verify", "--all", ...options)).toContain(lost.id);
     await run("backup", "download", "latest", "--out", "dump.rdb", ...options);
     expect(readFileSync(join(dir, "dump.rdb"), "latin1")).toContain("backed-up");

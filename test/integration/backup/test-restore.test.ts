@@ -171,6 +171,24 @@ describe("an encrypted archive in a cluster without the private key", () => {
   });
 });
 
+it("passes for an empty data set, without the advice to choose another time", async () => {
+  const cluster = await LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}backup: { pointInTime: true }\n`);
+  onTestFinished(() => cluster.destroy());
+  await cluster.writeReplicated("a", "1");
+  await archiveUpToNow(cluster);
+  await cluster.call(await cluster.getMaster(), "DEL", "a");
+  await cluster.waitForConvergence();
+  const testRestore = async () => {
+    await archiveUpToNow(cluster);
+    const run = await runVedetteInProcess(cluster.dir, "test-restore");
+    return run.out.includes("restored 0 keys") ? run : null;
+  };
+  const { code, err } = await waitFor("an empty archive", testRestore, { timeoutMs: 30_000 });
+  expect(code).toBe(0);
+  expect(err).toMatch(/ends at .* ago\)/);
+  expect(err).not.toContain("warning");
+});
+
 describe("a cluster without an archive", () => {
   const shared = useSharedCluster(async () => {
     const yaml = `${ONE_SENTINEL_YAML}backup: { ${WEEKLY} }\n`;
