@@ -5,7 +5,11 @@ import { parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
 import { selectCommandHost } from "./forward-command.ts";
 import { createHostTransferTarget } from "./host-transfers.ts";
-import { assertHostsHaveNoOtherCredentials, stripCredentialsOptions } from "./send-credentials.ts";
+import {
+  assertHostsHaveNoOtherCredentials,
+  hasHostWithClusterId,
+  stripCredentialsOptions,
+} from "./send-credentials.ts";
 import { loadRequestedCredentials } from "../backup/credentials/load-credentials.ts";
 import { prepareSuppliedPasswords } from "../backup/credentials/up-credentials-command.ts";
 import { runUpgradeToTargetCommand } from "./upgrade-target-command.ts";
@@ -53,7 +57,9 @@ export const forwardAdoptToHost: WorkstationHandler = async (invocation, argv) =
 /** Implements `vedette up` on a workstation. */
 export const runHostsUpCommand: WorkstationHandler = async (invocation, argv) => {
   const { topology } = invocation;
-  const credentials = await loadRequestedCredentials(invocation, topology);
+  const credentials = await loadRequestedCredentials(invocation, topology, (id) =>
+    hasHostWithClusterId(invocation, id),
+  );
   if (credentials === null) return runDeployingCommand(invocation, { argv, isUp: true });
   await assertHostsHaveNoOtherCredentials(invocation, credentials);
   if (!prepareSuppliedPasswords(invocation, topology, credentials)) return 0;

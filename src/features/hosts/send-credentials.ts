@@ -1,4 +1,6 @@
 import { randomBytes } from "node:crypto";
+import { CLUSTER_ID_RECORD } from "../../runtimes/hosts/hosts-runtime.ts";
+import { getRecordFiles } from "../../runtimes/hosts/records/record-files.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
 import { assertNoOtherCredentials } from "../backup/credentials/up-credentials-command.ts";
@@ -31,6 +33,21 @@ export async function assertHostsHaveNoOtherCredentials(
       target.run("comparing the credentials", ["cat", path]).catch(() => null),
     );
   }
+}
+
+/** Returns true if a reachable host belongs to the cluster with that ID. */
+export async function hasHostWithClusterId(invocation: WorkstationInvocation, id: string): Promise<boolean> {
+  const files = Object.values(getRecordFiles(invocation.topology.stateDir, CLUSTER_ID_RECORD.name));
+  const { connected } = await connectToHosts(openHostSessions(invocation));
+  for (const session of connected) {
+    const read = ["sh", "-c", 'cat "$@" 2>/dev/null || true', "sh", ...files];
+    // A new host cannot run the command, because it lacks Vedette's user.
+    const text = await createHostTransferTarget(invocation, session)
+      .run("reading the cluster's ID", read)
+      .catch(() => "");
+    if (text.includes(JSON.stringify(id))) return true;
+  }
+  return false;
 }
 
 /** Runs `up` on a host with the credentials, which go through a private file that is deleted when the command exits. */

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { UsageError } from "../../base/errors.ts";
+import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { advise, shell, vedette } from "../../base/remedy.ts";
 import { isRemoteCluster, parseTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -18,6 +18,7 @@ import {
   formatOriginName,
   isBackupOwnedBy,
   loadBackupOwnerIdentity,
+  type BackupOwnerIdentity,
 } from "../backup/catalog/backup-ownership.ts";
 import { openBackupContext } from "../backup/open-backups.ts";
 import { isSafetyCopyId } from "../backup/safety-copies/copy-catalog.ts";
@@ -84,6 +85,15 @@ export function assertInBackupStore(source: string, { fromCluster }: CliOptions)
   throw new UsageError(`reading ${source}: --from-cluster applies only to backups and the archive`, {
     next: "omit --from-cluster for a file or a safety copy",
   });
+}
+
+/** Throws if `--from-cluster` has selected the cluster that runs the command, as in a rehearsal that has reached production. */
+export function assertOtherCluster({ source, origin }: BackupOwnerIdentity, action: string): void {
+  if (source === undefined || origin === null || source.origin?.id !== origin.id) return;
+  throw createRefusalError(
+    `${action}: --from-cluster ${formatOriginName(source)} is the cluster whose data would be replaced`,
+    "for a rehearsal, use a vedette.yaml with other hosts or another namespace; to restore this cluster's own data, omit --from-cluster",
+  );
 }
 
 /** Like `findBackup`, but throws if the backup is not from the cluster that `--from-cluster` has selected. */

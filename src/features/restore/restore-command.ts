@@ -37,7 +37,7 @@ import {
 } from "./keys/restore-keys.ts";
 import { RestoreLock } from "./restore-lock.ts";
 import { readArchiveEnd } from "./latest-time.ts";
-import { assertInBackupStore, openSourceBackups } from "./open-source-backups.ts";
+import { assertInBackupStore, assertOtherCluster, openSourceBackups } from "./open-source-backups.ts";
 import { withScratchServer } from "../backup/verification/scratch-server.ts";
 import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
 import { renderRestoreOutcome, renderRollbackPlan } from "./render-finished-restore.ts";
@@ -298,6 +298,8 @@ async function withSourceRequest(
   // Backups belong to the source cluster, even when `--into` restores them into another one.
   const { ctx: sourceCtx, store, owner } = await openSourceBackups(io, options);
   const isReadOnly = options.inspect === true || options.dryRun === true;
+  if (options.inspect !== true && (options.keys ?? options.into ?? options.resume) === undefined)
+    assertOtherCluster(owner, activity);
   const resolvedName =
     sourceName === "latest"
       ? await selectLatestBackup(io, { store, owner }, options.yes === true, isReadOnly)

@@ -40,7 +40,7 @@ import { findWorkspaceOpener } from "./server-workspace.ts";
 import { getHostNodeId } from "../../config/settings/host-settings.ts";
 
 /** The cluster's identity. Each host has a state marker with an ID of its own, so backups use this one. */
-const CLUSTER_ID_RECORD: StateRecord<{ id: string }> = {
+export const CLUSTER_ID_RECORD: StateRecord<{ id: string }> = {
   name: "cluster-id",
   scope: "cluster",
   ifDamaged: {

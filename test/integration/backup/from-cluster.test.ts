@@ -32,6 +32,8 @@ const getYaml = (backup: object) =>
 /** The store of a lost cluster, with a backup and a later write in the archive. */
 let store: string;
 let lost: { cluster: string; name: string; id: string };
+/** The result of a rehearsal's restore command that ran in that cluster itself. */
+let ownRestore: Awaited<ReturnType<typeof runVedetteAsync>>;
 
 beforeAll(async () => {
   store = mkdtempSync(join(tmpdir(), "vedette-store-"));
@@ -42,6 +44,14 @@ beforeAll(async () => {
     await prepareLostCluster(createRunner(cluster.dir));
     const { backups, archive } = JSON.parse(await createRunner(cluster.dir)("backup", "list", "--json"));
     lost = { cluster: cluster.topology.name, name: archive.spans[0].name, id: backups[0].id };
+    ownRestore = await runVedetteAsync(
+      cluster.dir,
+      "restore",
+      "latest",
+      "--from-cluster",
+      lost.name,
+      "--yes",
+    );
     await cluster.runtime.supervisor.stop(5_000);
     cpSync(store, `${store}-kept`, { recursive: true });
   } finally {
@@ -113,6 +123,10 @@ it("lists, verifies and restores another cluster's data without an import, and c
   // A baseline in that store would make the supervisor save its heartbeat and credentials there.
   expect(await cluster.runtime.store.read(KEY_COUNT_BASELINE_RECORD)).toMatchObject({ location: "" });
   expect(digestStore(store)).toEqual(before);
+});
+
+it("refuses to replace the data of the cluster that --from-cluster names", () => {
+  expect(ownRestore).toMatchObject({ code: 1, err: expect.stringContaining("omit --from-cluster") });
 });
 
 it("refuses --to-time latest if a chain's manifest is unreadable", async () => {

@@ -9,7 +9,7 @@ import { parseCertificates } from "../../../certificates/certificate-chain.ts";
 import { findValidityPeriodProblem, isSignedBy, type PemKeyPair } from "../../../certificates/pem.ts";
 import { BackupOrigin } from "../../../state/backup-origin.ts";
 import { parseVersionedManifest } from "../backup-manifest.ts";
-import { decodeBackupStream, encodeBackupStream } from "../encoding/backup-encoding.ts";
+import { decodeBackupStream, WrongAgeKeyError, encodeBackupStream } from "../encoding/backup-encoding.ts";
 
 // Each cluster keeps one file with its passwords and CA in the backup store. See docs/decisions/saved-credentials.md.
 
@@ -87,9 +87,16 @@ export async function decryptCredentials(
       identities,
     ).catch((cause: unknown) => {
       // The advice for a backup would be wrong, because this file follows each change of the recipients.
-      throw new VedetteError(`decrypting ${file}: no age identity matches, or the file is corrupted`, {
+      const problem =
+        cause instanceof WrongAgeKeyError
+          ? "wrong key: no age identity matches a recipient of the file"
+          : "the file is corrupted";
+      throw new VedetteError(`decrypting ${file}: ${problem}`, {
         cause: cause instanceof Error ? cause.cause : cause,
-        next: advise`pass the private key for that cluster's last ${setting("backup.recipients")} with --identity`,
+        next:
+          cause instanceof WrongAgeKeyError
+            ? advise`pass the private key for that cluster's last ${setting("backup.recipients")} with --identity`
+            : "restore an earlier version of that file",
       });
     });
     // An error of `JSON.parse` would quote the text.

@@ -118,7 +118,7 @@ it("refuses a wrong key, and a file whose encrypted content was altered", async 
   await expect(
     loadSavedCredentials(store, "shop", [await generateIdentity()], Date.now()),
   ).rejects.toMatchObject({
-    message: expect.stringContaining("no age identity matches"),
+    message: expect.stringContaining("wrong key"),
     next: expect.stringContaining("last backup.recipients"),
   });
   const file = JSON.parse((await store.read("credentials-a.json")) ?? "");

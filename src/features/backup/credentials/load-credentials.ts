@@ -22,6 +22,8 @@ import {
 export interface LoadedCredentials {
   credentials: ClusterCredentials;
   source: Pick<CredentialsFile, "cluster" | "origin" | "time">;
+  /** False if the name also matches other clusters, which have saved the same credentials. */
+  isOnlyMatch: boolean;
 }
 
 /**
@@ -58,13 +60,13 @@ export async function loadSavedCredentials(
         : advise`pass the cluster's store with --store; a cluster saves them only if it sets ${setting("backup.recipients")}`,
     );
   const decrypt = (file: CredentialsFile) => decryptCredentials(file, identities, now);
-  if (others.length === 0) return { credentials: await decrypt(newest), source: newest };
+  if (others.length === 0) return { credentials: await decrypt(newest), source: newest, isOnlyMatch: true };
   // A replacement saves the same credentials under its own ID, which must not make a repeated command fail.
   const [credentials = null, ...more] = await Promise.all(
     [newest, ...others].map((file) => decrypt(file).catch(() => null)),
   );
   if (credentials !== null && more.every((each) => isDeepStrictEqual(each, credentials)))
-    return { credentials, source: newest };
+    return { credentials, source: newest, isOnlyMatch: false };
   throw createRefusalError(
     `${action}: ${matches.length} clusters in ${store.location} have that name`,
     `pass one of these names to --credentials-from: ${listFiles(matches)}`,
@@ -79,10 +81,13 @@ function describeSource({ cluster, origin, time }: LoadedCredentials["source"]):
 /**
  * Loads the credentials that `up --credentials-from` names, on the machine where it was typed, and shows where they come
  * from. Returns null without that option.
+ *
+ * @param hasClusterId returns true if the cluster that `up` would change has that ID
  */
 export async function loadRequestedCredentials(
   { io, options }: Pick<Invocation, "io" | "options">,
   topology: Topology,
+  hasClusterId?: (id: string) => Promise<boolean>,
 ): Promise<ClusterCredentials | null> {
   const { credentialsFrom: name, identity = null, store: location = null } = options;
   if (name === undefined) {
@@ -96,7 +101,18 @@ export async function loadRequestedCredentials(
     });
   const cluster = { topology, runtime: { backupHosts: null } }; // no agent runs yet
   const store = await openBackupStore(cluster, location ?? getBackupStoreLocation(topology), process.cwd());
-  const { credentials, source } = await loadSavedCredentials(store, name, identities, Date.now());
+  const { credentials, source, isOnlyMatch } = await loadSavedCredentials(
+    store,
+    name,
+    identities,
+    Date.now(),
+  );
+  // A rehearsal's file that still lists production's hosts would turn off production's backups and alerts.
+  if (isOnlyMatch && (await hasClusterId?.(source.origin.id)))
+    throw createRefusalError(
+      `starting a replacement for ${formatOriginName(source)}: that cluster itself is deployed on these hosts`,
+      advise`for a rehearsal or a replacement, list other machines in ${setting("hosts")}; to start or change that cluster, omit --credentials-from`,
+    );
   io.log(`using the credentials of ${describeSource(source)}`);
   // Show every certificate, because the nodes trust all that the file has.
   for (const { fingerprint256 } of parseCertificates(credentials.ca?.cert ?? ""))
