@@ -447,14 +447,14 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteKeyCountDrop.md
       - alert: VedetteBackupFailed
         expr: |-
-          max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|ARCHIVE_DAMAGED|DRILL_FAILED"}) > 0
+          max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED"} > 0 or vedette_incident{job="vedette", kind="archive-damage"} > 0)
           or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing"})
             and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore test is failing, or the newest backup is missing"
+          summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore test is failing, or the newest backup or a file of the archive is missing or damaged"
           description: A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupFailed.md
       - alert: VedetteBackupOld

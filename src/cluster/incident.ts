@@ -99,7 +99,7 @@ export function mergeIncidents(preferred: readonly Incident[], other: readonly I
   return all.filter((each) => kept.has(each));
 }
 
-/** Returns true if there is evidence that data is gone. Only these incidents raise an alert. */
+/** Returns true if there is evidence that data is gone. Only these incidents page. */
 export function isDataLoss(incident: Incident): boolean {
   return isProvenLoss(incident) || incident.amount !== undefined;
 }
@@ -166,8 +166,7 @@ export function toIncidentJson(topology: Topology, incident: Incident): Incident
   };
 }
 
-/** Returns the commands that examine or end an incident. */
-export function adviseOnIncident(topology: Topology, incident: Incident): Advice {
+function adviseOnIncident(topology: Topology, incident: Incident): Advice {
   const { id, kind, hasSavedWrites, safetyCopy } = incident;
   if (kind === "mass-deletion") return adviseOnDeletion(topology, incident);
   if (kind === "archive-gap")

@@ -4,7 +4,6 @@ import { shouldSaveCredentials } from "../backup-location.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { advise, APPLY_CONFIG, setting, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { adviseOnIncident, listOpenIncidents } from "../incident.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
@@ -19,7 +18,6 @@ export function checkBackups(view: SnapshotWithTopology): Finding[] {
     checkSavedCredentials(view),
     checkArchiveSpace(view) ?? checkArchiveLag(view),
     checkRestoreTest(view),
-    checkArchiveDamage(view),
   ].filter((each) => each !== null);
 }
 
@@ -104,16 +102,6 @@ function checkArchiveSpace({ topology, snapshot }: SnapshotWithTopology): Findin
     message:
       "the AOF archive does not keep up: its last run left a gap, because the nodes could not hold their AOF files until then",
     action: advise`free up disk space on the nodes, or lower ${setting("backup.archiveInterval")} and run ${APPLY_CONFIG}`,
-  });
-}
-
-/** Reports the newest damage to the archive until an operator acknowledges it. The damage itself stays for the whole retention. */
-function checkArchiveDamage({ topology, snapshot }: SnapshotWithTopology): Finding | null {
-  const incident = listOpenIncidents(snapshot).findLast(({ kind }) => kind === "archive-damage");
-  if (incident === undefined) return null;
-  return createFinding("ARCHIVE_DAMAGED", "warning", null, {
-    message: `the AOF archive is damaged: ${incident.message}`,
-    action: adviseOnIncident(topology, incident),
   });
 }
 

@@ -76,17 +76,6 @@ export const BACKUP_FINDINGS = {
     action:
       "Run `vedette backup archive` to retry and see the error. If the message names disk space, free some on the nodes.",
   },
-  ARCHIVE_DAMAGED: {
-    rank: 755,
-    reportedBy: "status",
-    group: "backups",
-    severities: ["warning"],
-    risk: "point-in-time recovery cannot restore some of the archived time",
-    meaning:
-      "A file of the AOF archive is missing from the store, or was changed. Its chain cannot restore any later time. If that chain was active, a new one starts, from before the damage if the nodes still have those writes.",
-    action:
-      "Find out what changes files in the store, and put the file back if you have a copy. `vedette backup list` shows the times that can be restored. The finding ends when you acknowledge the incident.",
-  },
   DRILL_FAILED: {
     rank: 770,
     reportedBy: "status",

@@ -1,7 +1,6 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { formatArchiveTime } from "../../../src/features/archive/archive-chain.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
@@ -16,7 +15,7 @@ const shared = useSharedCluster(() =>
   ),
 );
 
-it("replaces a chain that has lost a segment, alerts, and restores a point in time after that segment", async () => {
+it("replaces a chain that has lost a segment, opens an incident, and restores a point in time after that segment", async () => {
   const cluster = shared();
   const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
   const readRecord = () => cluster.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
@@ -39,8 +38,9 @@ it("replaces a chain that has lost a segment, alerts, and restores a point in ti
   rmSync(join(dir, segment));
   await cluster.up({ supervisor: true });
   await waitFor("a new chain", async () => (await readRecord())?.chain !== chain, { timeoutMs: 30_000 });
-  const findings = evaluateFindings(cluster.topology, await cluster.observe());
-  expect(findings.find(({ code }) => code === "ARCHIVE_DAMAGED")?.message).toContain(`${segment} is missing`);
+  expect((await cluster.observe()).incidents).toMatchObject([
+    { kind: "archive-damage", message: expect.stringContaining(`${segment} is missing`) },
+  ]);
   const list = await run("backup", "list");
   expect(list.out).toContain(`${segment} is missing`);
   expect((await run("backup", "verify", "--all")).code).toBe(1);

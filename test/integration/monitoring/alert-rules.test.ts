@@ -503,6 +503,8 @@ describe("default alert rules (promtool)", () => {
       'vedette_findings{job="vedette", instance="supervisor", severity="warning", code="BACKUP_FAILED"}';
     expectFiring({ [backup]: "1x40" }, "4m", "VedetteBackupFailed", [{}]);
     expectFiring({ [backup]: "0x40" }, "4m", "VedetteBackupFailed", []);
+    const damage = 'vedette_incident{job="vedette", instance="supervisor", kind="archive-damage", id="a"}';
+    expectFiring({ [backup]: "0x40", [damage]: "1x40" }, "4m", "VedetteBackupFailed", [{}]);
     expectFiring({ [backup]: "1x40" }, "4m", "VedetteAlertsUndelivered", []);
     const undelivered = backup.replace("BACKUP_FAILED", "ALERTS_UNDELIVERED");
     expectFiring({ [undelivered]: "0x3 1x40" }, "1m", "VedetteAlertsUndelivered", [{}]);
