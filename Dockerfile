@@ -4,20 +4,20 @@
 #   docker build -t vedette-supervisor:local .
 #   docker compose --profile supervisor up -d
 
-FROM node:24.22.3-bookworm-slim AS build
+FROM node:26.15.1-bookworm-slim AS build
 WORKDIR /vedette
 COPY package.json package-lock.json ./
 RUN npm ci --include=dev --ignore-scripts --no-audit --no-fund
 COPY . .
 RUN node scripts/build.mjs --force
 
-FROM node:24.22.3-bookworm-slim
+FROM node:26.15.1-bookworm-slim
 COPY --from=build /vedette/package.json /vedette/package.json
 COPY --from=build /vedette/dist /vedette/dist
 COPY --from=build /vedette/assets /vedette/assets
 RUN mkdir /cluster /state && chown node:node /state && ln -s /vedette/dist/vedette.js /usr/local/bin/vedette
 # Keeps SIGUSR1 from opening the inspector; see src/base/node-options.ts.
-ENV NODE_OPTIONS=--inspect-port=[ff00::]:0
+ENV NODE_OPTIONS=--disable-sigusr1
 USER node
 WORKDIR /cluster
 VOLUME /state

@@ -31,7 +31,7 @@ as_user() {
   local user
   user=$1
   shift
-  env -i "PATH=$PATH" LC_ALL=C 'NODE_OPTIONS=--inspect-port=[ff00::]:0' \
+  env -i "PATH=$PATH" LC_ALL=C NODE_OPTIONS=--disable-sigusr1 \
     setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs "$@" 9>&-
 }
 as_vedette() { as_user vedette "$@"; }
@@ -153,14 +153,17 @@ print_directory() (
   print_line "directory $owner $content $(df -Pk . | awk 'NR == 2 { print $4 }') $1"
 )
 
-# print_package PACKAGE COMMAND...: prints the package if one of its commands exists, unless dpkg was interrupted.
+# print_package PACKAGE COMMAND...: prints the package if one of its commands or libraries exists, unless dpkg was interrupted.
 print_package() {
   local package command
   package=$1
   shift
   # shellcheck disable=SC2016 # dpkg-query expands the field
   case $(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null) in half-* | unpacked) return ;; esac
-  for command in "$@"; do ! has_command "$command" || echo "package $package"; done
+  for command in "$@"; do
+    case $command in *.so.*) ldconfig -p | grep -qF "$command " ;; *) has_command "$command" ;; esac || continue
+    echo "package $package"
+  done
 }
 
 # print_used_unit UNIT: prints the unit if it runs or starts at boot.

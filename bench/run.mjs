@@ -18,7 +18,7 @@ await build({
   packages: "external",
   format: "esm",
   platform: "node",
-  target: "node20",
+  target: "node26",
   logLevel: "warning",
 });
 const { runBenchmarks } = await import(pathToFileURL(outfile).href);

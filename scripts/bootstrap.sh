@@ -22,7 +22,7 @@
 # function's comment lists the results that other functions read.
 set -eu
 
-node_minimum=20.19
+node_minimum=26
 redis_minimum=7.0
 
 # Debian's policy script for service starts, the systemd unit directories, and the interpreter that sees Debian's Python
@@ -50,7 +50,7 @@ has_command() {
   command -v "$1" >/dev/null 2>&1
 }
 
-# is_version_at_least VERSION MINIMUM: compares the major and minor numbers, for example of 20.20.2 and 20.19.
+# is_version_at_least VERSION MINIMUM: compares the major and minor numbers, for example of 26.1.2 and 26.0.
 is_version_at_least() {
   major=${1%%.*} rest=${1#*.}
   minor=${rest%%.*}
@@ -66,7 +66,7 @@ check_node() {
   download_hint='Download it from https://nodejs.org/en/download'
   has_command node || die "Vedette requires Node.js $node_minimum or newer, but \`node\` was not found on the PATH. $download_hint"
   node_version=$(node --version)
-  is_version_at_least "${node_version#v}" "$node_minimum" ||
+  is_version_at_least "${node_version#v}" "$node_minimum.0" ||
     die "Vedette requires Node.js $node_minimum or newer, but \`node\` is version $node_version. $download_hint"
 }
 

@@ -133,7 +133,7 @@ async function bundle(options, { dev, version, buildId }) {
     outdir: dist,
     bundle: true,
     platform: "node",
-    target: "node20",
+    target: "node26",
     minifySyntax: true,
     sourcemap: dev ? "linked" : false,
     legalComments: "none",
@@ -197,7 +197,7 @@ async function buildChunks(settings) {
   const minify = settings.dev ? {} : { minifyWhitespace: true, lineLimit: 200 };
   const chunks = await Promise.all(
     files.map(async ({ path, text }) => {
-      const { code } = await transform(text, { ...COMMONJS_OPTIONS, ...minify, target: "node20" });
+      const { code } = await transform(text, { ...COMMONJS_OPTIONS, ...minify, target: "node26" });
       return { name: `./${basename(path)}`, code: `"use strict";${escapeNonAscii(code)}\n` };
     }),
   );

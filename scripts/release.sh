@@ -110,7 +110,7 @@ Version: ${version/-/\~}
 Architecture: ${arch/x64/amd64}
 Maintainer: Vedette contributors
 Installed-Size: $(du -sk "$work/deb/usr" | cut -f1)
-Depends: libc6 (>= 2.28), libgcc-s1, libstdc++6
+Depends: libatomic1, libc6 (>= 2.28), libgcc-s1, libstdc++6
 Suggests: redis-server, redis-tools, prometheus, prometheus-redis-exporter, prometheus-alertmanager, haproxy
 Section: database
 Priority: optional

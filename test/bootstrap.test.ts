@@ -94,7 +94,7 @@ async function createFakeHost(options: { redis: boolean }): Promise<FakeHost> {
       return { code: result.status, output: result.stdout + result.stderr };
     },
   };
-  await host.stub("node", "echo v20.19.0");
+  await host.stub("node", "echo v26.0.0");
   await host.stub("npm", "mkdir -p node_modules && touch node_modules/.package-lock.json");
   await host.stub("id", "echo 0");
   await host.stub("systemctl");
@@ -153,12 +153,12 @@ describe("a host with all dependencies installed", () => {
     expect(output).toContain(version);
   });
 
-  test.each(["v18.20.4", "v20.18.3"])("rejects Node.js %s", async (version) => {
+  test.each(["v20.19.0", "v25.9.0"])("rejects Node.js %s", async (version) => {
     const host = await createFakeHost({ redis: true });
     await host.stub("node", `echo ${version}`);
     const { code, output } = host.run();
     expect(code).toBe(1);
-    expect(output).toMatch(new RegExp(`Node\\.js 20\\.19 or newer.*${version}`));
+    expect(output).toMatch(new RegExp(`Node\\.js 26 or newer.*${version}`));
   });
 
   test("reports that Node.js is missing", async () => {

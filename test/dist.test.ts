@@ -82,7 +82,7 @@ it("fails if a program runs out of work before it has finished", () => {
 });
 
 it("exports the same names to `require` as to `import`, without loading an ES module", () => {
-  // Jest's default setup cannot load ES modules, although `require` can since Node.js 20.19.
+  // Jest's default setup cannot load ES modules, although `require` can.
   const listExports = (expression: string) =>
     execFileSync(
       process.execPath,

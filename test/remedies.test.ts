@@ -1,6 +1,6 @@
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { CommanderError } from "commander";
-import ts from "typescript";
+import ts from "@typescript/typescript6";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { adaptRemedy } from "../src/cluster/adapt-remedy.ts";

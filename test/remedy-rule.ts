@@ -1,4 +1,4 @@
-import ts from "typescript";
+import ts from "@typescript/typescript6";
 import { COMMANDS } from "../src/cli/commands.ts";
 import { getLineNumber, walk, type ParsedSource } from "./source-rules.ts";
 

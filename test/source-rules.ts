@@ -1,5 +1,5 @@
 import { dirname, posix } from "node:path";
-import ts from "typescript";
+import ts from "@typescript/typescript6";
 import { RUNTIME_KINDS } from "../src/config/settings/cluster-settings.ts";
 
 /**

@@ -1,17 +1,11 @@
+import { matchesGlob } from "node:path";
 import { expect, it } from "vitest";
 import { parse } from "yaml";
 import { readRepoFile, repoFiles } from "./repo-files.ts";
 import { SEPARATE_SUITES, TEST_AREAS } from "./test-areas.ts";
 import { TEST_START_ORDER } from "./test-order.ts";
 
-/** Supports the two wildcards that the areas use. Node.js 20 has only an experimental `matchesGlob`. */
-function listMatches(glob: string): string[] {
-  const source = glob
-    .replaceAll(".", "\\.")
-    .replaceAll(/\*\*\/|\*/g, (star) => (star === "*" ? "[^/]*" : "(?:.*/)?"));
-  const pattern = new RegExp(`^${source}$`);
-  return repoFiles.filter((path) => pattern.test(path));
-}
+const listMatches = (glob: string) => repoFiles.filter((path) => matchesGlob(path, glob));
 
 it("runs every test file in exactly one area or separate suite", () => {
   const inAreas = Object.values(TEST_AREAS)

@@ -111,7 +111,7 @@ describe("the check for skipped tests", () => {
       });`,
     });
     symlinkSync(join(repoRoot, "node_modules"), join(dir, "node_modules"));
-    return runIn(dir, "node_modules/.bin/vitest", ["run", "--configLoader=runner", ...args]);
+    return runIn(dir, "node_modules/.bin/vitest", ["run", "--configLoader=native", ...args]);
   }
 
   it.each([
@@ -125,7 +125,7 @@ describe("the check for skipped tests", () => {
   });
 
   it.each([
-    ["suite passes", 0],
+    ["suite > passes", 0],
     ["no such title", 1],
   ])("ignores the tests that -t %j excludes, and exits with %i", (title, status) => {
     expect(runVitest("gate", "-t", title)).toEqual({

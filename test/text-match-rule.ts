@@ -1,4 +1,4 @@
-import ts from "typescript";
+import ts from "@typescript/typescript6";
 import { getLineNumber, hasAllowDirective, walk, type ParsedSource } from "./source-rules.ts";
 
 /** Returns true for an expression that holds text for a human: a message, a reason, or a described error. */

@@ -10,13 +10,8 @@ permissions:
 
 jobs:
   all-tests:
-    strategy:
-      fail-fast: false
-      matrix:
-        node: ["20", "22", "24"]
     uses: ./.github/workflows/run.yml
     with:
-      node: ${{ matrix.node }}
       command: make test-all
 
   current-servers:
@@ -26,7 +21,6 @@ jobs:
         server: [redis-8, valkey-9]
     uses: ./.github/workflows/run.yml
     with:
-      node: "24"
       command: |
         micromamba create -y -q -p /opt/compose --override-channels -c conda-forge docker-compose
         PATH=/opt/compose/bin:$PATH make test-all TEST_SERVER=${{ matrix.server }} \
@@ -69,7 +63,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: "24"
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
@@ -153,7 +147,7 @@ jobs:
           fetch-depth: 0 # the upgrade test builds an earlier revision
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: "24"
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none

@@ -10,7 +10,7 @@ on:
       node:
         description: The major version of Node.js
         type: string
-        default: "24"
+        default: "26"
       starts-hosts:
         description: Whether the command runs scripts/test-hosts.sh
         type: boolean

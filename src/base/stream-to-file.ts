@@ -15,7 +15,7 @@ interface StreamToFileOptions {
  * Writes a stream to a file. A new file is readable only by its owner. A failure can leave a partial file.
  *
  * Settles only after the file is closed, so the caller can delete or continue it. If the source fails,
- * `pipeline` alone can reject while the file is still being created or written (observed in Node.js 20).
+ * `pipeline` alone can reject while the file is still being created or written.
  *
  * @throws the error of the source or the file, or an `AbortError`
  */

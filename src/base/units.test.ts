@@ -21,8 +21,8 @@ describe("durations", () => {
     (text) => expect(parseDuration(text)).toBeNull(),
   );
 
-  it("formats durations so that they parse back to the same value", () => {
-    fc.assert(
+  it("formats durations so that they parse back to the same value", async () => {
+    await fc.assert(
       fc.property(fc.nat(1e9), (ms) => {
         expect(parseDuration(formatDuration(ms))).toBe(ms);
       }),
@@ -51,8 +51,8 @@ describe("sizes", () => {
     expect(parseSize(text)).toBeNull(),
   );
 
-  it("formats sizes so that they parse back to the same value", () => {
-    fc.assert(
+  it("formats sizes so that they parse back to the same value", async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), (bytes) => {
         expect(parseSize(formatSize(bytes))).toBe(bytes);
       }),

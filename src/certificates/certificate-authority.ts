@@ -21,8 +21,6 @@ const SIGNING_ALGORITHM = { name: "ECDSA", hash: "SHA-256" } as const;
 /** Certificates are backdated by this much (ms) so that they stay valid if the clock was ahead by any time zone's offset. */
 const CLOCK_SKEW_MS = 86_400_000;
 
-x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
-
 /** Creates a self-signed CA that can sign node and client certificates but no intermediate CAs. */
 export async function createCertificateAuthority({
   name,

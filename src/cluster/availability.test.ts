@@ -164,7 +164,7 @@ it("confirms only the master that the majority reports, and only until a leader 
   expect(listConfirmed(build([MASTER, MASTER], [reports(A), reports(A), reports(B, 1)]))).toEqual([]);
 });
 
-it("never confirms two masters, or one that a Sentinel has replaced", () => {
+it("never confirms two masters, or one that a Sentinel has replaced", async () => {
   const id = fc.constantFrom(A, B, C);
   const node = fc.oneof(fc.constantFrom(MASTER, DOWN, HUNG, DENIED), id.map(replicaOf));
   const sentinel = fc.oneof(
@@ -174,7 +174,7 @@ it("never confirms two masters, or one that a Sentinel has replaced", () => {
   const getLatestEpoch = (sentinels: SentinelStatus[]) =>
     Math.max(-1, ...sentinels.map(({ epoch }) => epoch ?? -1));
   let confirmedCount = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(node, node, node), fc.tuple(sentinel, sentinel, sentinel), (nodes, sentinels) => {
       const cluster = build(nodes, sentinels);
       const [master, ...others] = listConfirmed(cluster);

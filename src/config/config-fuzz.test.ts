@@ -84,21 +84,21 @@ describe("loading arbitrary input", () => {
     }
   }
 
-  it("returns a topology or a list of problems for random documents", () => {
-    fc.assert(
+  it("returns a topology or a list of problems for random documents", async () => {
+    await fc.assert(
       fc.property(document, (value) => expectTopologyOrProblems(JSON.stringify(value))),
       { numRuns: 400 },
     );
   });
 
-  it("returns a topology or a list of problems for known keys with random values", () => {
-    fc.assert(
+  it("returns a topology or a list of problems for known keys with random values", async () => {
+    await fc.assert(
       fc.property(structuredDocument, (value) => expectTopologyOrProblems(JSON.stringify(value))),
       { numRuns: 500 },
     );
   });
 
-  it("returns a topology or a list of problems for malformed YAML", () => {
+  it("returns a topology or a list of problems for malformed YAML", async () => {
     const piece = fc.constantFrom(
       "redis:",
       "\n",
@@ -117,7 +117,7 @@ describe("loading arbitrary input", () => {
       '"',
       "5s",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(piece, fc.string()), { maxLength: 30 }), (pieces) =>
         expectTopologyOrProblems(pieces.join("")),
       ),

@@ -1,6 +1,6 @@
 import type { Context as Request, MiddlewareHandler } from "hono";
 import { HTTPException } from "hono/http-exception";
-import { routePath } from "hono/route";
+import { matchedRoutes } from "hono/route";
 import * as z from "zod";
 import { classifyError, describeError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
@@ -60,7 +60,9 @@ export function logRequestErrors(ctx: LogContext): MiddlewareHandler {
     await next();
     const { error } = request;
     if (error === undefined || error instanceof HTTPException) return;
-    const route = `${request.req.method} ${routePath(request)}`;
+    // The other matches are middleware.
+    const path = matchedRoutes(request).find(({ path }) => !path.endsWith("*"))?.path ?? "/*";
+    const route = `${request.req.method} ${path}`;
     report(`${route} failed: ${describeError(error)}`, {
       event: "request-failed",
       route,

@@ -16,8 +16,7 @@ export class WakeableSleep {
   async sleep(ms: number, signal: AbortSignal): Promise<void> {
     const waker = new AbortController();
     this.waker = waker;
-    // Avoid `AbortSignal.any`: Node.js 20 retains 57 bytes per call for the lifetime of `signal`, which
-    // leaked 10 MB per day.
+    // Avoid `AbortSignal.any`: each call adds state to the long-lived `signal` until a garbage collection.
     const onAbort = () => waker.abort();
     signal.addEventListener("abort", onAbort);
     if (!this.woken && !signal.aborted) await this.clock.sleep(ms, waker.signal);

@@ -140,11 +140,11 @@ describe("parseInfo with arbitrary input", () => {
   const name = fc.stringMatching(/^[a-z_]{1,12}$/);
   const value = fc.stringMatching(/^[ -9;-~]{0,20}$/);
 
-  it("returns every field in its section", () => {
+  it("returns every field in its section", async () => {
     const sections = fc.dictionary(name, fc.dictionary(name, value, { minKeys: 1 }), {
       noNullPrototype: true,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(sections, (sections) => {
         const text = Object.entries(sections)
           .map(([section, fields]) =>
@@ -157,14 +157,14 @@ describe("parseInfo with arbitrary input", () => {
     );
   });
 
-  it("never throws and returns only non-negative numbers", () => {
+  it("never throws and returns only non-negative numbers", async () => {
     const line = fc.oneof(
       fc.string(),
       fc
         .tuple(fc.constantFrom(...MASTER_INFO.split("\r\n"), ...REPLICA_INFO.split("\r\n")), fc.string())
         .map((p) => p.join("")),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(line), (lines) => {
         const info = parseInfo(lines.join("\r\n"));
         const all = {

@@ -60,7 +60,7 @@ const info = fc
   .map((lines) => lines.join("\r\n"));
 
 describe("untrusted INFO replies", () => {
-  it("parses any text without throwing and returns only finite numbers", () => {
+  it("parses any text without throwing and returns only finite numbers", async () => {
     const parsers = [
       getReplicationInfo,
       getServerInfo,
@@ -70,7 +70,7 @@ describe("untrusted INFO replies", () => {
       getPersistenceInfo,
       getSentinelTiltInfo,
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(info, (text) => {
         const parsed = parseInfo(text);
         for (const parse of parsers)
@@ -100,7 +100,7 @@ describe("untrusted command replies", () => {
     ),
   })).any;
 
-  it("parses any reply without throwing", () => {
+  it("parses any reply without throwing", async () => {
     const parsers = [
       parseSentinelMaster,
       parseSentinelReplicas,
@@ -112,7 +112,7 @@ describe("untrusted command replies", () => {
       parseLatencyLatest,
       (input: unknown) => parseLatencyHistory("command", input),
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(reply, (input) => {
         for (const parse of parsers) parse(input);
       }),
@@ -120,8 +120,8 @@ describe("untrusted command replies", () => {
     );
   });
 
-  it("parses any Sentinel event without throwing", () => {
-    fc.assert(
+  it("parses any Sentinel event without throwing", async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.string(), (channel, text) => {
         parseSentinelEvent(channel, text);
       }),

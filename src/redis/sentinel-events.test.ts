@@ -75,11 +75,11 @@ describe("Sentinel event parsing", () => {
     });
   });
 
-  it("returns the kind `other` for an unknown format and never throws", () => {
+  it("returns the kind `other` for an unknown format and never throws", async () => {
     expect(parseSentinelEvent("+switch-master", "mymaster 127.0.0.1 6379").kind).toBe("other");
     expect(parseSentinelEvent("+sdown", "slave a 127.0.0.1 6380 @ mymaster").kind).toBe("other");
     expect(parseSentinelEvent("+x", "constructor a 127.0.0.1 6380").kind).toBe("other");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string(), fc.string(), (channel, raw) => {
         expect(parseSentinelEvent(channel, raw)).toMatchObject({ channel, raw });
       }),

@@ -60,7 +60,7 @@ Each list expires ${SECURITY_FIXES_MAX_AGE_DAYS} days after its date.
 
 | Component | Minimum | Tested | Needed for |
 | --- | --- | --- | --- |
-| Node.js | ${packageJson.engines.node.replace(">=", "")} | 20 (all tests), 22 (unit tests and a smoke test), 24 (main tests) | Vedette itself. Containers use \`${NODEJS_IMAGE}\`. |
+| Node.js | ${packageJson.engines.node.replace(">=", "")} | 26 | Vedette itself. Containers use \`${NODEJS_IMAGE}\`. |
 | Docker Engine | ${MIN_DOCKER_VERSION} | 20.10 | The [Docker runtime](../guides/docker.md). |
 | Docker Compose | - | 1.29, 5.5 (main tests) | The Docker runtime. Vedette finds \`docker compose\` or \`docker-compose\`. |
 | Kubernetes | ${/\d+\.\d+/.exec(kubeVersion)?.[0]} | 1.34 | The [Kubernetes runtime](../guides/kubernetes.md), with kubectl. |

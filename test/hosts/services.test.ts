@@ -162,7 +162,7 @@ describe.runIf(CAN_INJECT_FAULTS)("auxiliary services", () => {
       onTestFinished(async () => void (await controlKeepalived("start")));
       await expect.poll(() => getStatus("--json"), POLL).toMatch(/"virtual-ip",[^}]*"ok": ?true/);
       await controlKeepalived("stop");
-      await expect.poll(getStatus, POLL).toContain("NO WRITES through the virtual IP");
+      await expect.poll(() => getStatus(), POLL).toContain("NO WRITES through the virtual IP");
     });
 
     it("leaves a host that is cut off", async () => {

@@ -1,6 +1,6 @@
 // Reads facts from TypeScript types, for the interfaces whose fields no page lists.
 import { join, relative } from "node:path";
-import ts from "typescript";
+import ts from "@typescript/typescript6";
 import { repoRoot } from "../repo-files.ts";
 
 /** Reads a file of one revision, given its path relative to the repository root. Returns undefined if it is missing. */
@@ -93,8 +93,8 @@ function listFields(checker: ts.TypeChecker, type: ts.Type, path: string, parent
 
 const OPTIONS: ts.CompilerOptions = {
   strict: true,
-  target: ts.ScriptTarget.ES2023,
-  lib: ["lib.es2023.d.ts"],
+  target: ts.ScriptTarget.ES2025,
+  lib: ["lib.es2025.d.ts"],
   module: ts.ModuleKind.Preserve,
   types: [],
 };
@@ -107,7 +107,7 @@ function compile(read: ReadFile, entry: string) {
   const readFile = (fileName: string) => {
     const path = relative(repoRoot, fileName);
     if (path.startsWith("src/")) return read(path);
-    return /node_modules\/(?:zod|typescript)\//.test(path) ? ts.sys.readFile(fileName) : undefined;
+    return /node_modules\/(?:zod|@typescript)\//.test(path) ? ts.sys.readFile(fileName) : undefined;
   };
   const program = ts.createProgram([join(repoRoot, entry)], OPTIONS, {
     ...ts.createCompilerHost(OPTIONS),

@@ -53,7 +53,6 @@ export interface CertificateChain {
  * the leaf.
  */
 export async function issueCertificateChain(options: ChainOptions = {}): Promise<CertificateChain> {
-  x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
   return issueLeaf(await issueCa("CN=Example Root", null, Date.now() + 3650 * DAY_MS), null, options);
 }
 
@@ -102,7 +101,7 @@ async function issueLeaf(
     intermediate: toPem(intermediate),
     leaf: {
       cert: toPem(leaf),
-      key: KeyObject.from(leaf.keys.privateKey).export({ type, format: "pem" }).toString(),
+      key: KeyObject.from(leaf.keys.privateKey).export({ type, format: "pem" }),
     },
     renew: (next = {}) => issueLeaf(root, intermediate, next),
   };

@@ -23,7 +23,7 @@ export function checkSkippedTests({ state, logger }: Vitest): void {
 /** Vitest reports a test that `-t` excludes as skipped. It matches the titles of the suites and the test. */
 function isSelected({ fullName, project }: TestCase): boolean {
   const { testNamePattern } = project.vitest.config;
-  return testNamePattern === undefined || testNamePattern.test(fullName.replaceAll(" > ", " "));
+  return testNamePattern === undefined || testNamePattern.test(fullName);
 }
 
 function formatTest(test: TestCase): string {

@@ -200,8 +200,6 @@ async function areAllServersHealthy(basePort: number): Promise<boolean> {
 
 function createServerHandle(endpoint: string, stop: () => Promise<void>): SwiftServer {
   const [accessKey, secretKey] = ["vedette:tester", "vedette-secret"];
-  // Suppress the AWS SDK's warning that its 2027 releases will require a newer Node.js.
-  process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
   const client = new S3Client({
     endpoint,
     region: "us-east-1",

@@ -27,4 +27,4 @@ export const AUX_SERVICE_IMAGES = {
  * The Node.js image that runs Vedette in containers. On a host, Vedette also supports older versions
  * (`engines` in package.json).
  */
-export const NODEJS_IMAGE = "node:24.22.3-bookworm-slim";
+export const NODEJS_IMAGE = "node:26.15.1-bookworm-slim";

@@ -14,7 +14,7 @@ export interface PageInput {
   topology: Topology;
   view: ConsolePageModel;
   /** The path and query parameters. They are untrusted. */
-  params: Record<string, string>;
+  params: Record<string, string | undefined>;
   /** False for a read-only session. */
   canRunJobs: boolean;
 }

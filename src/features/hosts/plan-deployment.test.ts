@@ -22,6 +22,7 @@ function createProvisionedFacts(applied: Deployment) {
       ({ owner, path }) => `directory ${owner} used 1 ${path}`,
     ),
     "package redis-server",
+    "package libatomic1",
     "package prometheus-redis-exporter",
     "build v1",
     "enabled",

@@ -37,7 +37,11 @@ function createFixture(
   };
   const secured = { ...topology, security: { ...topology.security, tls } };
   const store = createMemoryStore();
-  const runtime = { certificates: { read }, paths: { logs: "/nowhere" }, store } as never;
+  const runtime = {
+    certificates: { read },
+    paths: { logs: "/nowhere" },
+    store,
+  } as unknown as ConstructorParameters<typeof CertificateRenewalTask>[1];
   const createTask = () => new CertificateRenewalTask(secured, runtime, () => {}, runCommand);
   let task = createTask();
   return {

@@ -38,8 +38,8 @@ describe("argument quoting", () => {
     ["\u007f", '"\\x7f"'],
   ])("quotes %j as Redis expects", (arg, expected) => expect(quoteConfArgument(arg)).toBe(expected));
 
-  it("round-trips arbitrary arguments through Redis's argument splitting", () => {
-    fc.assert(
+  it("round-trips arbitrary arguments through Redis's argument splitting", async () => {
+    await fc.assert(
       fc.property(fc.array(trickyText, { minLength: 1, maxLength: 5 }), (args) => {
         const line = formatConfLine({ name: "user", args });
         expect(line).not.toMatch(/[\n\r]/);
@@ -49,12 +49,12 @@ describe("argument quoting", () => {
     );
   });
 
-  it("round-trips a file with several directives", () => {
+  it("round-trips a file with several directives", async () => {
     const directive = fc.record({
       name: fc.constantFrom("save", "user", "sentinel"),
       args: fc.array(trickyText, { maxLength: 4 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(directive), (directives) => {
         const text = directives.map((line) => `# note\n${formatConfLine(line)}\n`).join("\n");
         expect(parseRedisConf(text).map(({ name, args }) => ({ name, args }))).toEqual(directives);

@@ -62,7 +62,7 @@ export const ARCHITECTURES = new Map([
 /** A package of the distribution. */
 export interface HostPackage {
   name: string;
-  /** The package is not needed if one of these commands exists. */
+  /** The package is not needed if one of these commands or shared libraries exists. */
   commands: readonly string[];
   /** The package's own units. They are masked before the installation, so that apt does not start them. */
   units: readonly string[];
@@ -94,6 +94,9 @@ const VIRTUAL_IP_PACKAGES: HostPackage[] = [
   { name: "curl", commands: ["curl"], units: [] },
 ];
 
+/** The Node.js that Vedette uploads is linked to this library. */
+const NODEJS_PACKAGE: HostPackage = { name: "libatomic1", commands: ["libatomic.so.1"], units: [] };
+
 /** Returns the auxiliary services that run on a host. */
 export function listHostAuxServices(topology: Topology, hostName: string): AuxService[] {
   return listAuxServices(topology).filter((service) => service.hostName === hostName);
@@ -106,6 +109,7 @@ export function listHostPackages(topology: Topology, hostName: string): HostPack
   if (topology.proxy?.virtualIp != null) packages.push(...VIRTUAL_IP_PACKAGES);
   return [
     ...new Set([...(topology.binaries === null ? [SERVER_PACKAGES[topology.engine]] : []), ...packages]),
+    NODEJS_PACKAGE,
   ];
 }
 

@@ -108,8 +108,7 @@ describe("the archive in a bucket", () => {
       });
     };
     for (let day = 1; day <= 9; day++) await createOldChain(`chain-old-${day}`, day);
-    let release!: () => void;
-    const isReleased = new Promise<void>((resolve) => (release = resolve));
+    const { promise: isReleased, resolve: release } = Promise.withResolvers<void>();
     proxy.intercept = ({ method, url }) =>
       method === "DELETE" && url.includes("chain-old") ? isReleased : undefined;
     await cluster.runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, null);

@@ -61,7 +61,7 @@ async function sendInlineCommand(socketPath: string, command: string, bytes: num
     const socket = createConnection(socketPath, () => socket.write(`${command}\r\n`));
     socket.setTimeout(10_000, () => socket.destroy(new Error(`no reply to ${command}`)));
     socket.on("error", reject);
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       chunks.push(chunk);
       const reply = Buffer.concat(chunks);
       if (reply.length < bytes) return;
@@ -83,7 +83,7 @@ describe("generated configuration in redis-server", () => {
       "tab\tnl\ncr\r",
       "é😀\u0085\u00a0",
     ];
-    const sampled = fc.sample(
+    const sampled = await fc.sample(
       fc
         .array(fc.constantFrom(...Array.from(" \t\n\r\u0001\u007f\"'\\#xna0é")), {
           minLength: 1,

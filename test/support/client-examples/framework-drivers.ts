@@ -29,7 +29,7 @@ export const FRAMEWORK_PACKAGES = [
   "@socket.io/redis-adapter@8.3.0",
   "express@5.3.0",
   "express-session@1.19.0",
-  "connect-redis@9.0.0", // later versions need Node.js 22
+  "connect-redis@11.0.0",
 ];
 
 const BULLMQ_DRIVER = `

@@ -88,7 +88,7 @@ const FRAMEWORKS: readonly Framework[] = [
   },
   {
     name: "express",
-    description: "Node.js, Express sessions with connect-redis 9 and ioredis",
+    description: "Node.js, Express sessions with connect-redis and ioredis",
     language: "js",
     stores: "sessions",
     supportsNat: true,

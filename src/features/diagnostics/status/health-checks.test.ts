@@ -139,7 +139,7 @@ describe("health checks", () => {
     expect(listFailuresForReplica({ persistence })).toEqual(["persistence"]);
   });
 
-  it("fails a check if and only if there is a warning or an error, for any cluster state", () => {
+  it("fails a check if and only if there is a warning or an error, for any cluster state", async () => {
     const state = fc.constantFrom("up", "waiting", "loading", "unreachable", "down");
     const node = fc.record({
       state,
@@ -169,7 +169,7 @@ describe("health checks", () => {
       supervisor: fc.boolean(),
     });
     let unhealthy = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(clusterState, ({ nodes, sentinels, supervisor }) => {
         const builder = createClusterBuilder().supervisor({ running: supervisor });
         for (const [index, { role, link, ...status }] of nodes.entries()) {

@@ -50,9 +50,6 @@ export class S3Bucket {
     requestTimeoutMs: number,
     credentials?: S3Credentials,
   ): Promise<S3Bucket> {
-    // On Node.js 20, the SDK warns that its 2027 releases need a newer runtime. The SDK version is pinned, so
-    // the warning does not apply.
-    process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
     const client = createS3Client(settings, settings.region, credentials);
     if (await hasRegion(client)) return new S3Bucket(client, settings, requestTimeoutMs);
     client.destroy();
@@ -174,7 +171,7 @@ const POOL_OPTIONS: AgentOptions = { keepAlive: true, maxSockets: 50 };
  * An HTTPS agent that sends each connection through the proxy that the environment configures for its
  * destination.
  *
- * The bucket and the credential provider are different hosts, and Node.js 20 has no built-in proxy support.
+ * The bucket and the credential provider are different hosts, and the proxy support of Node.js knows no CIDR ranges in `NO_PROXY`.
  */
 class ProxiedAgent extends Agent {
   constructor(private readonly env: NodeJS.ProcessEnv) {
