@@ -53,8 +53,10 @@ export async function benchArchive(bench: BenchContext): Promise<Measurement[]> 
   const [startedAt, cpuBefore] = [Date.now(), getWorkerCpuMs()];
   proxy.requests = [];
   let lostMs = 0;
+  const runEnds = new Set<number | undefined>();
   while (Date.now() - startedAt < bench.workloadMs) {
     const record = await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
+    runEnds.add(record?.at);
     const chain = await readAofChainManifest(store, record?.chain ?? "");
     if (chain !== null) lostMs = Math.max(lostMs, Date.now() - getLastArchivedCommandTime(chain));
     await delay(200); // allow-sleep: the sampling interval
@@ -63,9 +65,14 @@ export async function benchArchive(bench: BenchContext): Promise<Measurement[]> 
   const cpuMs = ((getWorkerCpuMs() - cpuBefore) * MINUTE_MS) / elapsedMs;
   const requests = proxy.requests.filter(({ url }) => url.includes("/chain-"));
   const indexWrites = requests.filter(({ method, url }) => method === "PUT" && /\.(json|index-)/.test(url));
-  const runs = indexWrites.filter(({ url }) => url.includes(".json")).length;
+  const runs = runEnds.size - 1;
   const indexMb = (indexWrites.reduce((sum, { bytes }) => sum + bytes, 0) * DAY_MS) / elapsedMs / 1e6;
   const baseline = { label: "one command per minute", samples: [await measureSingleRun(setup)] };
+  const kinds = Map.groupBy(
+    requests,
+    ({ method, url }) => `${method} ${/\.(json|index|base|aof)/.exec(url)?.[1]}`,
+  );
+  bench.log(`${runs} runs: ${[...kinds].map(([kind, { length }]) => `${length} ${kind}`).join(", ")}`);
   await stopWorkload(setup);
 
   const most = (value: number, field: "value" | "ratio" = "value") => ({
@@ -73,7 +80,7 @@ export async function benchArchive(bench: BenchContext): Promise<Measurement[]> 
   });
   return [
     createMeasurement("archive", "writes lost with all hosts, at worst", "ms", [lostMs], most(15_000)),
-    createMeasurement("archive", "requests per run", "total", [requests.length / runs], most(3.2)),
+    createMeasurement("archive", "requests per run", "total", [requests.length / runs], most(3)),
     createMeasurement("archive", "index uploaded per day", "MB", [indexMb], most(50)),
     createMeasurement("archive", "CPU time per minute", "ms", [cpuMs], { baseline, ...most(2, "ratio") }),
   ];

@@ -379,6 +379,35 @@ describe("archive runs", () => {
     });
   });
 
+  it("save their progress after each file of a backlog, but not after a single rewrite", async () => {
+    const aof = Buffer.from("*1\r\n$4\r\nPING\r\n");
+    const listSavedCounts = async (fileCount: number) => {
+      const increments = Array.from(
+        { length: fileCount },
+        (_, index) => `appendonly.aof.${index + 1}.incr.aof`,
+      );
+      const data = {
+        list: async () => increments.map((name) => ({ name, bytes: aof.length, modifiedAtMs: 0 })),
+        read: async () => Readable.from([aof]),
+      };
+      const { topology, snapshot } = buildDefaultCluster();
+      const ctx = createContext(topology, createFakeRuntime({ data }), NO_SECRETS);
+      const job = {
+        ctx,
+        snapshot,
+        store: openStore(),
+        action: "archiving",
+        signal: new AbortController().signal,
+      };
+      const [status, location] = [{ files: { increments } }, { node: { id: "redis-slave-1" } }];
+      const counts: number[] = [];
+      const save = async ({ segments }: ArchiveChain) => void counts.push(segments.length);
+      await extendAofChain(job as never, createChain(), status as never, location as never, save);
+      return counts;
+    };
+    expect([await listSavedCounts(2), await listSavedCounts(4)]).toEqual([[], [1, 2]]);
+  });
+
   it("continue a chain during a rewrite that began before the previous run", async () => {
     const increments = ["appendonly.aof.1.incr.aof", "appendonly.aof.2.incr.aof"];
     const data = {

@@ -160,7 +160,7 @@ it("refuses latest if an earlier version of the manifest was put back, but not a
     writeFileSync(path, earlier);
     return readArchiveEnd(archive, "restoring", () => {});
   };
-  expect(await readEndAfterOneMoreRun()).toBe(until);
+  for (let segment = 1; segment <= 2; segment++) expect(await readEndAfterOneMoreRun()).toBe(until);
   await expect(readEndAfterOneMoreRun()).rejects.toThrow("is an earlier version");
 });
 

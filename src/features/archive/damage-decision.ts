@@ -51,10 +51,10 @@ function getSegmentNumber(id: string, name: string): number {
   return Number.parseInt(name.slice(id.length + 1), 10);
 }
 
-/** Returns true if a manifest is older than the segments in a listing that preceded it. A killed run leaves only one unlisted segment. */
+/** Returns true if a manifest is older than the segments in a listing that preceded it. A killed run leaves at most two unlisted segments. */
 export function isManifestOutdated(chain: ArchiveChain, listing: ChainListing): boolean {
   return [...listing.keys()].some(
-    (name) => isSegmentFile(chain.id, name) && getSegmentNumber(chain.id, name) > countSegments(chain) + 1,
+    (name) => isSegmentFile(chain.id, name) && getSegmentNumber(chain.id, name) > countSegments(chain) + 2,
   );
 }
 

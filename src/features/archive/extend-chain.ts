@@ -12,6 +12,7 @@ import { AofScanner } from "../../redis/aof-format.ts";
 import {
   CHAIN_SCHEMA_VERSION,
   countSegments,
+  getCommandBytes,
   getLastArchivedCommandTime,
   selectNextIncrementalAofFiles,
   type ArchiveChain,
@@ -55,6 +56,9 @@ import { encodeBackupStream, getEncodingSuffix } from "../backup/encoding/backup
 /** The maximum number of attempts to store a file whose name is already taken. */
 const MAX_STORE_ATTEMPTS = 5;
 
+/** A failed run may have to store this much of a replaced AOF file again. */
+const MAX_REPEATED_BYTES = 256 * 1024 * 1024;
+
 /** How long after a timestamp Redis may write a command of the same second, in ms: that second, and a postponed write. */
 const MAX_TIMESTAMP_AGE_MS = 3_000;
 
@@ -77,7 +81,7 @@ export interface AofArchiveRunContext {
  * Stores the data that was appended to a chain's AOF files, including the held files that the server has since deleted.
  * The segments count only once the manifest is written.
  *
- * @param onFileStored called after each file but the last, which the node no longer appends to
+ * @param onFileStored called after each file of a backlog, so that at most two segments are ever missing from the manifest
  * @returns the extended chain, and whether it includes all of the node's current incremental files
  */
 export async function extendAofChain(
@@ -100,7 +104,10 @@ export async function extendAofChain(
     // Commands that follow an incomplete one would be applied to the wrong data.
     const last = extended.segments.at(-1);
     if ((last?.aof === name ? last.end : 0) !== file.bytes) return { chain: extended, isComplete: false };
-    if (extended !== previous) await onFileStored(extended);
+    // After an ordinary rewrite, the run's own manifest follows at once.
+    const isCheapToRepeat =
+      name === next.at(-2) && getCommandBytes(extended) - getCommandBytes(previous) <= MAX_REPEATED_BYTES;
+    if (extended !== previous && !isCheapToRepeat) await onFileStored(extended);
   }
   // During a long rewrite, the manifest still lists a file that an earlier run has finished.
   return { chain: extended, isComplete: increments.slice(-1).every((name) => next.includes(name)) };
