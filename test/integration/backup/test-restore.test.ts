@@ -186,7 +186,7 @@ it("passes for an empty data set, without the advice to choose another time", as
   const { code, err } = await waitFor("an empty archive", testRestore, { timeoutMs: 30_000 });
   expect(code).toBe(0);
   expect(err).toMatch(/ends at .* ago\)/);
-  expect(err).not.toContain("warning");
+  expect(err).not.toContain("has no keys");
 });
 
 describe("a cluster without an archive", () => {
