@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
+import { getRecordFile } from "../../runtimes/control-plane/file-store.ts";
 import { CLUSTER_ID_RECORD } from "../../runtimes/hosts/hosts-runtime.ts";
-import { getRecordFiles } from "../../runtimes/hosts/records/record-files.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
 import { assertNoOtherCredentials } from "../backup/credentials/up-credentials-command.ts";
@@ -37,13 +37,12 @@ export async function assertHostsHaveNoOtherCredentials(
 
 /** Returns true if a reachable host belongs to the cluster with that ID. */
 export async function hasHostWithClusterId(invocation: WorkstationInvocation, id: string): Promise<boolean> {
-  const files = Object.values(getRecordFiles(invocation.topology.stateDir, CLUSTER_ID_RECORD.name));
+  const file = getRecordFile(invocation.topology.stateDir, CLUSTER_ID_RECORD.name);
   const { connected } = await connectToHosts(openHostSessions(invocation));
   for (const session of connected) {
-    const read = ["sh", "-c", 'cat "$@" 2>/dev/null || true', "sh", ...files];
-    // A new host cannot run the command, because it lacks Vedette's user.
+    // The command fails on a new host, which lacks the file or Vedette's user.
     const text = await createHostTransferTarget(invocation, session)
-      .run("reading the cluster's ID", read)
+      .run("reading the cluster's ID", ["cat", file])
       .catch(() => "");
     if (text.includes(JSON.stringify(id))) return true;
   }
