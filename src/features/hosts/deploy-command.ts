@@ -276,7 +276,8 @@ export async function confirmS3Credentials(
 ): Promise<boolean> {
   const warning = getS3CredentialsWarning(deployment, hosts);
   const problem = await findNewS3CredentialsProblem({ deployment, hosts }, process.env);
-  if (problem !== null && options.yes === true) throw createS3CredentialsRefusal(problem);
+  if (problem !== null && (options.yes === true || !io.interactive))
+    throw createS3CredentialsRefusal(problem);
   const costs = [warning, problem && `the new credentials failed their test: ${problem}`];
   const question = createImpactConfirmationPrompt(
     costs.filter((cost) => cost !== null),
