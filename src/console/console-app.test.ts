@@ -429,6 +429,20 @@ it("renders a page once for requests that differ only in parameters that it does
   expect(getMetrics).toHaveBeenCalledTimes(2);
 });
 
+it("streams the page of the node that the path names, also after the handler has returned", async () => {
+  const handlerReturned = Promise.withResolvers<void>();
+  const app = createApp("127.0.0.1", "off", {
+    async *follow() {
+      await handlerReturned.promise;
+      yield buildPageModel({ topology, snapshot });
+    },
+  });
+  const page = await (await app.request(`${ORIGIN}/nodes/redis-slave-2`)).text();
+  const response = await app.request(`${ORIGIN}${/data-from="([^"]+)"/.exec(page)?.[1]}`);
+  handlerReturned.resolve();
+  expect(await response.text()).toMatch(/<h1[^>]*>[^<]*redis-slave-2/);
+});
+
 it("refuses streams over the limit until a client disconnects", async () => {
   const { app } = createEventApp("off");
   const open: Response[] = [];

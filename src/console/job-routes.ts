@@ -97,11 +97,13 @@ export function registerJobRoutes(
     const job = jobRunner.find(request.req.param("id"));
     return job === null ? request.html(renderUnknownJob(), 404) : request.html(renderJobPage(job));
   });
-  app.get("/live/job/:id", (request) =>
-    streams.serve(request, (disconnected) =>
-      streamJobProgress(ctx, disconnected, () => jobRunner.find(request.req.param("id"))),
-    ),
-  );
+  app.get("/live/job/:id", (request) => {
+    // Hono provides the path's parameters only until the handler has returned.
+    const id = request.req.param("id");
+    return streams.serve(request, (disconnected) =>
+      streamJobProgress(ctx, disconnected, () => jobRunner.find(id)),
+    );
+  });
 }
 
 /**

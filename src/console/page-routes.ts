@@ -58,33 +58,37 @@ export function registerPageRoutes(
   canRunJobs: (request: Request) => boolean,
 ): void {
   const cache = new WeakMap<ConsolePageModel, Map<string, Promise<PageContent>>>();
-  /** Renders each page once per view, however many clients show it. */
-  const renderCached = (page: LivePage, request: Request, view: ConsolePageModel) => {
+  /** Returns a function that renders the requested page, once per view however many clients show it. */
+  const createRenderer = (page: LivePage, request: Request) => {
     const query = Object.entries(request.req.query()).filter(([name]) => page.query?.includes(name));
+    // Hono provides the path's parameters only until the handler has returned.
     const params = { ...Object.fromEntries(query), ...request.req.param() };
-    const input = { topology, view, params, canRunJobs: canRunJobs(request) };
-    const key = JSON.stringify([page.title, params, input.canRunJobs]);
-    const contents = cache.get(view) ?? new Map<string, Promise<PageContent>>();
-    const content = contents.get(key) ?? renderContent(page, input);
-    if (contents.size < CONSOLE_LIMITS.streams) cache.set(view, contents.set(key, content));
-    return content;
+    return (view: ConsolePageModel): Promise<PageContent> => {
+      const input = { topology, view, params, canRunJobs: canRunJobs(request) };
+      const key = JSON.stringify([page.title, params, input.canRunJobs]);
+      const contents = cache.get(view) ?? new Map<string, Promise<PageContent>>();
+      const content = contents.get(key) ?? renderContent(page, input);
+      if (contents.size < CONSOLE_LIMITS.streams) cache.set(view, contents.set(key, content));
+      return content;
+    };
   };
   for (const [path, page] of Object.entries(LIVE_PAGES)) {
     app.get(path, async (request) => {
-      const { text, status } = await renderCached(page, request, await watcher.getLiveView());
+      const { text, status } = await createRenderer(page, request)(await watcher.getLiveView());
       if (page.isWall) request.set("frame", { cluster: topology.name, masthead: null });
       return request.html(renderDocument(page, request, text), status);
     });
-    app.get(getStreamPath(path), (request) =>
-      streams.serve(request, async function* (signal) {
+    app.get(getStreamPath(path), (request) => {
+      const render = createRenderer(page, request);
+      return streams.serve(request, async function* (signal) {
         let last = "";
         for await (const view of watcher.follow(signal)) {
-          const { text } = await renderCached(page, request, view);
+          const { text } = await render(view);
           if (text !== last) yield { data: text };
           last = text;
         }
-      }),
-    );
+      });
+    });
   }
 }
 
