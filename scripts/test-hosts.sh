@@ -230,8 +230,11 @@ create_disk() {
   rm -f "$state/$host"/{disk,host_key,host_key.pub}
   cp --sparse=always "$state/image" "$state/$host/disk"
   ssh-keygen -q -t ed25519 -N '' -C '' -f "$state/$host/host_key"
-  sed -i "/^$host,/d" "$state/known_hosts"
-  echo "$host,$(get_address "$host") $(<"$state/$host/host_key.pub")" >>"$state/known_hosts"
+  {
+    flock 9 # a test wipes several hosts at once
+    sed -i "/^$host,/d" "$state/known_hosts"
+    echo "$host,$(get_address "$host") $(<"$state/$host/host_key.pub")" >>"$state/known_hosts"
+  } 9>"$state/known_hosts.lock"
 }
 
 # Writes the host's identity at its first boot. The current directory is the host's root.
