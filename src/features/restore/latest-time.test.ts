@@ -57,6 +57,15 @@ describe("selectArchiveEnd", () => {
     expect(() => select(started, own, others)).toThrow("unclear which cluster");
   });
 
+  it("advises a time for the cluster's own archive, because a restore refuses its name in --from-cluster", () => {
+    const next = expect.stringMatching(/--from-cluster .*shop-lost.*--to-time 1970-01-01T00:00:49Z$/);
+    const selectAmbiguous = () => select(started, [replacement], [lost]);
+    expect(selectAmbiguous).toThrow(expect.objectContaining({ next }));
+    expect(selectAmbiguous).toThrow(
+      expect.objectContaining({ next: expect.not.stringContaining("shop-new") }),
+    );
+  });
+
   it("ignores all other clusters with --from-cluster", () => {
     expect(select({ ...started, source: lost }, [lost], [replacement]).name).toBe("shop-lost");
   });

@@ -85,9 +85,6 @@ export function selectArchiveEnd(
   const candidates = selectRestoreCandidates(owner, own, others);
   // Damage must fail the restore, which then names the file, instead of making an older time the latest.
   const chains = [...candidates, ...listPossiblePredecessors(owner, candidates, others)].map(withoutDamage);
-  const lastWindows = [
-    ...new Map(listLabeledWindows(owner, chains).map((each) => [each.name, each])).values(),
-  ];
   const until = findLastRestorableSecond(chains);
   const newest = chains.toSorted((a, b) => a.until - b.until).at(-1);
   // An ID has the chain's start in local time, and a chain lasts about a day.
@@ -106,7 +103,7 @@ export function selectArchiveEnd(
   if (candidates.length === 0 || new Set(chains.map(formatOriginName)).size > 1)
     throw createRefusalError(
       `${action}: it is unclear which cluster's archive is meant`,
-      `add --from-cluster with the name of one: ${lastWindows.map(formatLabeledWindow).join(", or ")}`,
+      adviseOnAmbiguousArchive(owner, chains),
     );
   if (isFutureTimestamp(until, owner.now))
     throw createRefusalError(
@@ -114,6 +111,19 @@ export function selectArchiveEnd(
       advise`check this host's clock, or pass a time from ${vedette`backup list`} to --to-time`,
     );
   return { name: formatOriginName(newest), until, newest };
+}
+
+/** Lists each cluster's last time range. The cluster's own is selected by time, because a restore refuses its name. */
+function adviseOnAmbiguousArchive(owner: BackupOwnerIdentity, chains: readonly ArchiveChain[]): string {
+  const windows = [...new Map(listLabeledWindows(owner, chains).map((each) => [each.name, each])).values()];
+  const own = windows.find(({ relation }) => relation === "this cluster");
+  const others = windows.filter((window) => window !== own).map(formatLabeledWindow);
+  return [
+    ...(others.length === 0 ? [] : [`add --from-cluster with the name of one: ${others.join(", or ")}`]),
+    ...(own === undefined
+      ? []
+      : [`for this cluster's own data, pass --to-time ${formatArchiveTime(own.until)}`]),
+  ].join("; ");
 }
 
 /** Returns the chains of the clusters that this one may replace: those with its name, or that ended before it began. */
