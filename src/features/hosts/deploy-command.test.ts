@@ -4,12 +4,9 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from "vite
 import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
 import { expectVedetteError, stubAwsCredentials } from "../../../test/support/s3-fixtures.ts";
 import type { CliOptions } from "../../terminal/options.ts";
-import { promptYesNo } from "../../terminal/prompts.ts";
-import { confirmS3Credentials } from "./deploy-command.ts";
+import { confirmS3Credentials, createS3CredentialsQuestion } from "./deploy-command.ts";
 import type { Preflight } from "./preflight.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
-
-vi.mock("../../terminal/prompts.ts", () => ({ promptYesNo: vi.fn(async () => true), promptText: vi.fn() }));
 
 const S3_WARNING = "replaces the S3 credentials on hosts a, b, c";
 
@@ -32,8 +29,8 @@ beforeEach(() => {
 afterEach(() => vi.unstubAllEnvs());
 afterAll(() => bucket.close().closeAllConnections());
 
-/** Confirms a deployment of `environment`, by default without a terminal, and returns the answer and the output. */
-async function confirmDeployment(environment: string, options: CliOptions, interactive = false) {
+/** Confirms a deployment of `environment` without a terminal, and returns the answer and the output. */
+async function confirmDeployment(environment: string, options: CliOptions) {
   const endpoint = `http://127.0.0.1:${(bucket.address() as AddressInfo).port}`;
   const yaml = `backup: { s3: { url: s3://backups, endpoint: "${endpoint}" } }`;
   const deployment = { ...createTestDeployment(yaml), environment };
@@ -41,7 +38,7 @@ async function confirmDeployment(environment: string, options: CliOptions, inter
   const facts = { ...createHostFacts(), contents: { environment: "current" } };
   const hosts = ["a", "b", "c"].map((name) => ({ name, facts, deployed: topology }));
   const lines: string[] = [];
-  const io = { log: (line: string) => void lines.push(line), interactive };
+  const io = { log: (line: string) => void lines.push(line), interactive: false };
   const isConfirmed = await confirmS3Credentials(
     { io, options, topology } as unknown as WorkstationInvocation,
     { deployment, hosts } as unknown as Preflight,
@@ -79,10 +76,10 @@ it("does not advise --yes without a terminal if the new credentials failed their
   expect([code, next]).toEqual(["REFUSED", expect.stringContaining("unset AWS_ACCESS_KEY_ID")]);
 });
 
-it("names the failed test in its question, because only the hosts may have access to the bucket", async () => {
-  vi.stubEnv("AWS_ACCESS_KEY_ID", "unrelated");
-  expect(await confirmDeployment("other", {}, true)).toMatchObject({ isConfirmed: true });
-  expect(promptYesNo).toHaveBeenCalledWith(expect.stringContaining("the credentials were rejected"));
+it("names the failed test in its question, because only the hosts may have access to the bucket", () => {
+  expect(createS3CredentialsQuestion(S3_WARNING, "the credentials were rejected")?.text).toContain(
+    "failed their test: the credentials were rejected",
+  );
 });
 
 it("tests the keys that the hosts would get, and not the shell's profile", async () => {

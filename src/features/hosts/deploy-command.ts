@@ -278,14 +278,19 @@ export async function confirmS3Credentials(
   const problem = await findNewS3CredentialsProblem({ deployment, hosts }, process.env);
   if (problem !== null && (options.yes === true || !io.interactive))
     throw createS3CredentialsRefusal(problem);
-  const costs = [warning, problem && `the new credentials failed their test: ${problem}`];
-  const question = createImpactConfirmationPrompt(
-    costs.filter((cost) => cost !== null),
-    "Continue?",
-  );
+  const question = createS3CredentialsQuestion(warning, problem);
   if (question === null) return true;
   if (options.yes === true && options.json !== true) io.log(`warning: ${warning}`);
   return confirmAction(io, options.yes === true, question, topology.name);
+}
+
+/** Returns the question about new S3 credentials and their failed test, or null if there is neither. */
+export function createS3CredentialsQuestion(warning: string | null, problem: string | null) {
+  const costs = [warning, problem && `the new credentials failed their test: ${problem}`];
+  return createImpactConfirmationPrompt(
+    costs.filter((cost) => cost !== null),
+    "Continue?",
+  );
 }
 
 async function confirmDowngrade(

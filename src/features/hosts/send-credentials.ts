@@ -4,6 +4,7 @@ import { CLUSTER_ID_RECORD } from "../../runtimes/hosts/hosts-runtime.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
 import { assertNoOtherCredentials } from "../backup/credentials/up-credentials-command.ts";
+import type { TransferTarget } from "../file-transfer/file-transfer.ts";
 import { openHostSessions, connectToHosts } from "./host-inspection.ts";
 import { createHostTransferTarget } from "./host-transfers.ts";
 import type { SshSession } from "./ssh-session.ts";
@@ -37,16 +38,23 @@ export async function assertHostsHaveNoOtherCredentials(
 
 /** Returns true if a reachable host belongs to the cluster with that ID. */
 export async function hasHostWithClusterId(invocation: WorkstationInvocation, id: string): Promise<boolean> {
-  const file = getRecordFile(invocation.topology.stateDir, CLUSTER_ID_RECORD.name);
   const { connected } = await connectToHosts(openHostSessions(invocation));
-  for (const session of connected) {
-    // The command fails on a new host, which lacks the file or Vedette's user.
-    const text = await createHostTransferTarget(invocation, session)
-      .run("reading the cluster's ID", ["cat", file])
-      .catch(() => "");
-    if (text.includes(JSON.stringify(id))) return true;
-  }
+  for (const session of connected)
+    if (await hasClusterId(createHostTransferTarget(invocation, session), invocation.topology.stateDir, id))
+      return true;
   return false;
+}
+
+/** Returns true if a host's state directory has that cluster ID. */
+export async function hasClusterId(
+  host: Pick<TransferTarget, "run">,
+  stateDir: string,
+  id: string,
+): Promise<boolean> {
+  const file = getRecordFile(stateDir, CLUSTER_ID_RECORD.name);
+  // The command fails on a new host, which lacks the file or Vedette's user.
+  const text = await host.run("reading the cluster's ID", ["cat", file]).catch(() => "");
+  return text.includes(JSON.stringify(id));
 }
 
 /** Runs `up` on a host with the credentials, which go through a private file that is deleted when the command exits. */
