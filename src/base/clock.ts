@@ -25,7 +25,8 @@ export const systemClock: Clock = {
   monotonic: () => performance.now(),
   async sleep(ms, signal) {
     try {
-      await delay(ms, undefined, signal ? { signal } : {});
+      // Node.js prints a warning for a negative delay, which a deadline that has passed gives.
+      await delay(Math.max(0, ms), undefined, signal ? { signal } : {});
     } catch (error) {
       if (!signal?.aborted) throw error;
     }

@@ -149,7 +149,7 @@ describe.runIf(CAN_BUILD)("the release artifacts", () => {
     copyCheckoutTo(checkout);
     symlinkSync(join(repoRoot, "node_modules"), join(checkout, "node_modules"));
     await run(join(checkout, "scripts/release.sh"), ["linux"], {
-      env: { ...process.env, RELEASE_NODE: process.execPath },
+      env: { RELEASE_NODE: process.execPath, ...process.env },
     });
     release = join(checkout, "release");
   }, 900_000); // the compiler shares the cores with the other tests
