@@ -108,13 +108,15 @@ describe("test-replication", () => {
 
   it("refuses to write if the test key could evict another key", async () => {
     const master = await cluster.getMaster();
-    await cluster.call(master, "CONFIG", "SET", "maxmemory", "1mb");
+    // The clients' share of 1 MB is too small even for the Sentinels, so Redis would close every new connection.
+    const clientLimit = (await cluster.call(master, "CONFIG", "GET", "maxmemory-clients")) as string[];
+    await cluster.call(master, "CONFIG", "SET", "maxmemory-clients", "0", "maxmemory", "1mb");
     try {
       await expect(testReplication(cluster.ctx)).rejects.toThrow(
         /would evict the application's keys; nothing was written/,
       );
     } finally {
-      await cluster.call(master, "CONFIG", "SET", "maxmemory", "256mb");
+      await cluster.call(master, "CONFIG", "SET", "maxmemory", "256mb", ...clientLimit);
     }
   });
 });
