@@ -2,9 +2,10 @@ import { connect, type Socket } from "node:net";
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { issueCertificate } from "../../../src/certificates/certificate-authority.ts";
 import { stopNode } from "../../../src/features/lifecycle/node-operations.ts";
-import { withNodeConnection } from "../../../src/engine/context.ts";
+import { connectNode, withNodeConnection } from "../../../src/engine/context.ts";
 import { recordIncident } from "../../../src/state/incident-record.ts";
 import type { AlertName } from "../../../src/config/settings/alert-defaults.ts";
 import type { NodeId, RedisNode } from "../../../src/config/topology.ts";
@@ -245,7 +246,8 @@ describe("alerts triggered by real conditions", () => {
   });
 
   it("fires RedisClientsHigh and RedisClientsRejected when connections reach maxclients", async () => {
-    const { id, host, port } = await findReplica();
+    const replica = await findReplica();
+    const { id, host, port } = replica;
     const openClients = (count: number): Socket[] =>
       Array.from({ length: count }, () =>
         connect(port, host)
@@ -253,11 +255,14 @@ describe("alerts triggered by real conditions", () => {
           .resume(),
       );
     const closeAll = (sockets: readonly Socket[]) => sockets.forEach((socket) => socket.destroy());
-    let persistentClients: Socket[] = [];
+    let persistentClients: RedisConnection[] = [];
     await verifyAlertCycle(
       ["RedisClientsHigh", "RedisClientsRejected"],
       async () => {
-        persistentClients = openClients(40);
+        // The supervisor closes connections that do not authenticate.
+        persistentClients = await Promise.all(
+          Array.from({ length: 40 }, () => connectNode(cluster.ctx, replica, 10_000)),
+        );
         const countClients = () => readInfoNumber(id, "connected_clients");
         await waitFor("40 connected clients", async () => (await countClients()) >= 40, {
           timeoutMs: 10_000,
@@ -266,7 +271,7 @@ describe("alerts triggered by real conditions", () => {
         await call(id, "CONFIG", "SET", "maxclients", String(Math.round((await countClients()) * 1.1)));
       },
       async () => {
-        closeAll(persistentClients);
+        for (const client of persistentClients) client.close();
         await call(id, "CONFIG", "SET", "maxclients", "10000");
       },
       // Exceed `maxclients` only briefly, because the exporter also needs a connection to report the
