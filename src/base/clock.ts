@@ -25,7 +25,7 @@ export const systemClock: Clock = {
   monotonic: () => performance.now(),
   async sleep(ms, signal) {
     try {
-      // Node.js prints a warning for a negative delay, which a deadline that has passed gives.
+      // `ms` is negative if a deadline has passed, and Node.js would print a warning.
       await delay(Math.max(0, ms), undefined, signal ? { signal } : {});
     } catch (error) {
       if (!signal?.aborted) throw error;

@@ -104,7 +104,7 @@ export async function extendAofChain(
     // Commands that follow an incomplete one would be applied to the wrong data.
     const last = extended.segments.at(-1);
     if ((last?.aof === name ? last.end : 0) !== file.bytes) return { chain: extended, isComplete: false };
-    // After an ordinary rewrite, the run's own manifest follows at once.
+    // Only one file remains, and the run writes the manifest after it, so skip this write.
     const isCheapToRepeat =
       name === next.at(-2) && getCommandBytes(extended) - getCommandBytes(previous) <= MAX_REPEATED_BYTES;
     if (extended !== previous && !isCheapToRepeat) await onFileStored(extended);

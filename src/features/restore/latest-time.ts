@@ -113,7 +113,7 @@ export function selectArchiveEnd(
   return { name: formatOriginName(newest), until, newest };
 }
 
-/** Lists each cluster's last time range. The cluster's own is selected by time, because a restore refuses its name. */
+/** Advises how to select each cluster's archive. `--from-cluster` refuses this cluster's own name, so that one gets a time. */
 function adviseOnAmbiguousArchive(owner: BackupOwnerIdentity, chains: readonly ArchiveChain[]): string {
   const windows = [...new Map(listLabeledWindows(owner, chains).map((each) => [each.name, each])).values()];
   const own = windows.find(({ relation }) => relation === "this cluster");

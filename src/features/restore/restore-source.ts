@@ -57,7 +57,7 @@ export interface RestoreSourceRequest extends BackupDownloadOptions, BackupRepos
   force: boolean;
   /** Accepts an incomplete safety copy without `force`, for a caller that does not replace the cluster's data. */
   acceptsIncomplete?: boolean;
-  /** Omits the advice to choose another time if the archive has no keys, for a caller that has not chosen one. */
+  /** Omits the warning about an empty data set. The restore test sets it, because its user has not chosen a time. */
   acceptsEmpty?: boolean;
   /** The cluster that has the safety copies, if it is not the target `ctx`. */
   sourceCtx?: Context;
