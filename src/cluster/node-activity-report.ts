@@ -1,6 +1,24 @@
 import * as z from "zod";
 import { pluralize } from "../base/units.ts";
 
+/** What connections hold outside keys, summed over a group. The defaults read a record of an earlier version. */
+const ClientHoldings = z.object({
+  /** Subscriptions to channels and shard channels. */
+  channels: z.number().default(0),
+  /** Subscriptions to patterns. */
+  patterns: z.number().default(0),
+  /** Null if the server does not report them, as before Redis 7.4 and Valkey 8. */
+  watchedKeys: z.number().nullable().default(null),
+  /** The connections with `CLIENT TRACKING` on. */
+  trackingClients: z.number().default(0),
+  /** The commands that wait for `EXEC`. */
+  queuedCommands: z.number().default(0),
+  /** The connections that wait in a command such as `BLPOP`. */
+  blockedClients: z.number().default(0),
+});
+export type ClientHoldings = z.infer<typeof ClientHoldings>;
+export const CLIENT_HOLDINGS = ClientHoldings.keyof().options;
+
 /** The connections with the same name pattern, user and source host. Replication links belong to no group. */
 const ClientGroup = z.object({
   /** The fixed parts of the name (`toNamePattern`), or null if the connections have none. */
@@ -20,6 +38,12 @@ const ClientGroup = z.object({
   bufferBytes: z.number(),
   /** The most common last command, or null if most have sent none. */
   lastCommand: z.string().nullable(),
+  ...ClientHoldings.shape,
+  /**
+   * The address of the connection with the largest holdings, or null if none has any. Unnamed connections from one host
+   * can belong to several processes, so this can be another process than that of `address`.
+   */
+  holderAddress: z.string().nullable().default(null),
 });
 export type ClientGroup = z.infer<typeof ClientGroup>;
 
@@ -54,8 +78,8 @@ export const ActivityReport = z.object({
   clients: z.number(),
   maxClients: z.number().nullable(),
   /**
-   * The groups with the most connections, the largest buffers or the top commands, by descending count. Null if the
-   * clients could not be listed.
+   * The groups with the most connections, the largest buffers, the most of a holding or the top commands, by descending
+   * count. Null if the clients could not be listed.
    */
   clientGroups: z.array(ClientGroup).nullable(),
 });

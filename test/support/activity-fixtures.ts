@@ -1,9 +1,9 @@
 import type { ActivityReport, ClientGroup } from "../../src/cluster/node-activity-report.ts";
 import { FIXTURE_NOW } from "./cluster-builder.ts";
 
-/** Returns a report of a master that 30 clients saturate with `KEYS`, with overrides. */
-export function createActivityReport(overrides: Partial<ActivityReport> = {}): ActivityReport {
-  const group: ClientGroup = {
+/** Returns 30 connections that run `KEYS` and hold nothing, with overrides. */
+export function createClientGroup(overrides: Partial<ClientGroup> = {}): ClientGroup {
+  return {
     name: "report-*",
     user: "app",
     host: "10.0.0.5",
@@ -12,7 +12,20 @@ export function createActivityReport(overrides: Partial<ActivityReport> = {}): A
     idleCount: 0,
     bufferBytes: 600 * 1024,
     lastCommand: "KEYS",
+    channels: 0,
+    patterns: 0,
+    watchedKeys: 0,
+    trackingClients: 0,
+    queuedCommands: 0,
+    blockedClients: 0,
+    holderAddress: null,
+    ...overrides,
   };
+}
+
+/** Returns a report of a master that 30 clients saturate with `KEYS`, with overrides. */
+export function createActivityReport(overrides: Partial<ActivityReport> = {}): ActivityReport {
+  const group = createClientGroup();
   return {
     node: "redis-master",
     source: "node",

@@ -1,4 +1,6 @@
 import { expect, it } from "vitest";
+import { createActivityReport } from "../../../../test/support/activity-fixtures.ts";
+import { ActivityReport } from "../../../cluster/node-activity-report.ts";
 import { parseSlowlog } from "../../../redis/diagnostic-replies.ts";
 import { findSlowLogClients, summarizeClients } from "./client-groups.ts";
 
@@ -31,6 +33,44 @@ it("keeps the groups with the most connections, the largest buffers and the top 
   expect(groups.map(({ name }) => name)).toEqual(expect.arrayContaining(["feed", "cron"]));
   expect(groups.map(({ name }) => name)).not.toContain("replica");
   expect(groups.length).toBeLessThanOrEqual(10);
+});
+
+it.each([
+  ["sub=7 ssub=3", { channels: 20 }],
+  ["psub=9", { patterns: 18 }],
+  ["watch=4", { watchedKeys: 8 }],
+  ["flags=tB", { trackingClients: 2 }],
+  ["flags=x multi=6", { queuedCommands: 12 }],
+  ["flags=b", { blockedClients: 2, watchedKeys: null }],
+])("keeps a small group that leads in a holding (%s)", (fields, holdings) => {
+  const crowd = "ghijklmnop"
+    .split("")
+    .map((letter) => listClients(5, `pool-${letter}`, "multi=-1"))
+    .join("");
+  const { groups } = summarizeClients(crowd + listClients(2, "gateway", fields), []);
+  expect(groups.find(({ name }) => name === "gateway")).toMatchObject(holdings);
+  expect(groups[0]).toMatchObject({ queuedCommands: 0, holderAddress: null });
+});
+
+it("gives the address of the one subscriber among unnamed connections", () => {
+  const list = listClients(40, "") + listClients(1, "", "addr=10.0.0.5:777 sub=9000");
+  expect(summarizeClients(list, []).groups).toMatchObject([{ count: 41, holderAddress: "10.0.0.5:777" }]);
+});
+
+it("reads a recorded group that has no holdings", () => {
+  const group = {
+    name: "web",
+    user: "app",
+    host: "::1",
+    address: null,
+    count: 1,
+    idleCount: 0,
+    bufferBytes: 1,
+    lastCommand: null,
+  };
+  expect(
+    ActivityReport.parse({ ...createActivityReport(), clientGroups: [group] }).clientGroups,
+  ).toMatchObject([{ ...group, channels: 0, watchedKeys: null }]);
 });
 
 it("finds the one connection that runs a command among unnamed ones", () => {

@@ -1,15 +1,20 @@
 import { escapeName, toNamePattern } from "../../../base/untrusted-names.ts";
-import type { ClientGroup } from "../../../cluster/node-activity-report.ts";
+import {
+  CLIENT_HOLDINGS,
+  type ClientGroup,
+  type ClientHoldings,
+} from "../../../cluster/node-activity-report.ts";
 import { NO_COMMAND, parseClientInfo } from "../../../engine/parse-diagnostics.ts";
 import type { SlowlogEntry } from "../../../redis/diagnostic-replies.ts";
 
 const IDLE_SECONDS = 10;
 const GROUPS_BY_COUNT = 5;
 const GROUPS_BY_BUFFERS = 3;
+const GROUPS_PER_HOLDING = 2;
 const GROUPS_PER_COMMAND = 2;
 const UNKNOWN_USER = "unknown";
 
-interface Connection {
+interface Connection extends ClientHoldings {
   address: string;
   command: string | null;
   isIdle: boolean;
@@ -38,6 +43,7 @@ export function summarizeClients(list: string, commands: readonly string[]): Cli
   const kept = new Set([
     ...selectTop(all, GROUPS_BY_COUNT, () => 1),
     ...selectTop(all, GROUPS_BY_BUFFERS, ({ bytes }) => bytes),
+    ...CLIENT_HOLDINGS.flatMap((name) => selectTop(all, GROUPS_PER_HOLDING, (each) => each[name] ?? 0)),
   ]);
   const likelyClients = new Map<string, ClientGroup[]>();
   for (const command of commands) {
@@ -101,6 +107,12 @@ function parseGroups(list: string): Group[] {
       command: cmd === NO_COMMAND ? null : toCommandName(cmd),
       isIdle: read("idle") >= IDLE_SECONDS,
       bytes: read("tot-mem"),
+      channels: read("sub") + read("ssub"),
+      patterns: read("psub"),
+      watchedKeys: "watch" in fields ? read("watch") : null,
+      trackingClients: Number(flags.includes("t")),
+      queuedCommands: Math.max(0, read("multi")), // -1 outside a transaction
+      blockedClients: Number(flags.includes("b")),
       // Before Redis 8 and Valkey 8, only the recent peak of the reply buffer reveals a client that pipelines.
       weight: "tot-cmds" in fields ? (1 + read("tot-cmds")) / (1 + read("age")) : 1 + read("rbp") / 100,
     });
@@ -123,6 +135,9 @@ function toClientGroup({ connections, ...identity }: Group): ClientGroup {
   const lastCommand = [...counts].sort((a, b) => b[1] - a[1])[0]?.[0] ?? null;
   // The reply is in order of age. The oldest connection may be another program's, and the newest may close soon.
   const typical = connections.filter(({ command }) => command === lastCommand);
+  const sum = (name: keyof ClientHoldings) =>
+    connections.reduce((total, each) => total + (each[name] ?? 0), 0);
+  const holder = connections.reduce((a, b) => (countHoldings(b) > countHoldings(a) ? b : a));
   return {
     ...identity,
     address: typical[Math.floor(typical.length / 2)]?.address ?? null,
@@ -130,5 +145,16 @@ function toClientGroup({ connections, ...identity }: Group): ClientGroup {
     idleCount: connections.filter(({ isIdle }) => isIdle).length,
     bufferBytes: connections.reduce((sum, { bytes }) => sum + bytes, 0),
     lastCommand,
+    channels: sum("channels"),
+    patterns: sum("patterns"),
+    watchedKeys: holder.watchedKeys === null ? null : sum("watchedKeys"),
+    trackingClients: sum("trackingClients"),
+    queuedCommands: sum("queuedCommands"),
+    blockedClients: sum("blockedClients"),
+    holderAddress: countHoldings(holder) > 0 ? holder.address : null,
   };
+}
+
+function countHoldings(connection: Connection): number {
+  return CLIENT_HOLDINGS.reduce((sum, name) => sum + (connection[name] ?? 0), 0);
 }
