@@ -7,18 +7,21 @@ inhibit_rules:
       - alertname=~"RedisNoMaster|RedisSentinelQuorumLost|RedisPersistenceFailing|RedisMemoryHigh|RedisMemoryFillingUp"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisMemoryFillingUp"
     target_matchers:
       - alertname=~"RedisMemoryHigh"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisWritesFailing|RedisNoMaster"
     target_matchers:
       - alertname=~"RedisHostDown|RedisNodeDown|RedisReplicaLinkDown|RedisReplicasMissing|RedisReplicationLag|RedisReplicaUnresponsive|RedisSentinelDown|RedisSentinelPeersLost|RedisExporterDown|VedetteSupervisorDown"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisWritesFailing|RedisNoMaster"
     target_matchers:
@@ -26,18 +29,21 @@ inhibit_rules:
       - code=~"NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NO_QUORUM|NO_MASTER|SENTINELS_UNRESPONSIVE|SAVE_FAILING|AOF_FAILING|ALL_DOWN|ALL_UNREACHABLE|NOT_STARTED|MASTER_IS_REPLICA|MASTER_FENCED|TOO_FEW_REPLICAS|NODE_LOADING|MEMORY_HIGH|TRACKING_TABLE_LARGE"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisWritesFailing|RedisMainThreadBusy"
     target_matchers:
       - alertname=~"RedisLatencyHigh"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisEndpointFailing"
     target_matchers:
       - alertname=~"RedisNodeDown|RedisClientsHigh|RedisClientsRejected"
     equal:
       - cluster
+      - namespace
       - node
   - source_matchers:
       - alertname=~"RedisEndpointFailing"
@@ -46,12 +52,14 @@ inhibit_rules:
       - code=~"PROXY_DOWN|VIRTUAL_IP_MISSING|CLIENT_LIMIT_REACHED"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisSentinelQuorumLost"
     target_matchers:
       - alertname=~"RedisSentinelDown"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisSentinelQuorumLost"
     target_matchers:
@@ -59,18 +67,21 @@ inhibit_rules:
       - code=~"NO_QUORUM|NO_MASTER|SENTINELS_UNRESPONSIVE"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisSentinelQuorumLost|RedisSentinelDown"
     target_matchers:
       - alertname=~"RedisSentinelPeersLost"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisHostDown"
     target_matchers:
       - alertname=~"RedisNodeDown|RedisSentinelDown|VedetteSupervisorDown"
     equal:
       - cluster
+      - namespace
       - host
   - source_matchers:
       - alertname=~"RedisHostDown|RedisWritesFailing|RedisNoMaster"
@@ -79,6 +90,7 @@ inhibit_rules:
       - code=~"HOST_UNREACHABLE"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisNodeDown|RedisSentinelDown"
     target_matchers:
@@ -86,6 +98,7 @@ inhibit_rules:
       - code=~"NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NODE_AUTH|CLIENT_LIMIT_REACHED"
     equal:
       - cluster
+      - namespace
       - node
   - source_matchers:
       - alertname=~"RedisNodeDown"
@@ -93,6 +106,7 @@ inhibit_rules:
       - alertname=~"RedisReplicationLag|RedisReplicaUnresponsive"
     equal:
       - cluster
+      - namespace
       - node
   - source_matchers:
       - alertname=~"RedisNodeDown|RedisReplicaLinkDown"
@@ -100,6 +114,7 @@ inhibit_rules:
       - alertname=~"RedisReplicasMissing"
     equal:
       - cluster
+      - namespace
   - source_matchers:
       - alertname=~"RedisPersistenceFailing"
     target_matchers:
@@ -107,6 +122,7 @@ inhibit_rules:
       - code=~"SAVE_FAILING|AOF_FAILING"
     equal:
       - cluster
+      - namespace
       - node
   - source_matchers:
       - alertname=~"RedisPersistenceFailing"
@@ -114,6 +130,7 @@ inhibit_rules:
       - alertname=~"RedisReplicaLinkDown"
     equal:
       - cluster
+      - namespace
       - node
   - source_matchers:
       - alertname=~"RedisMultipleMasters"
@@ -122,3 +139,4 @@ inhibit_rules:
       - code=~"TWO_MASTERS|STALE_MASTER"
     equal:
       - cluster
+      - namespace

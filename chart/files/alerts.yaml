@@ -2,93 +2,93 @@
 recordingRules:
   - record: redis:is_master
     expr: |-
-      max by (cluster, instance) (redis_instance_info{job="redis", role="master"})
-      or max by (cluster, instance) (redis_instance_info{job="redis", role="slave"}) * 0
+      max by (cluster, namespace, instance) (redis_instance_info{job="redis", role="master", cluster="${cluster}", namespace="${namespace}"})
+      or max by (cluster, namespace, instance) (redis_instance_info{job="redis", role="slave", cluster="${cluster}", namespace="${namespace}"}) * 0
   - record: redis:node_up
     expr: |-
-      redis_up{job=~"redis|redis-sentinel"}
-      or (up{job=~"redis|redis-sentinel"} == 0) + on (cluster, instance) group_left ()
-        max by (cluster, instance) (label_replace(vedette_node_up{job="vedette"}, "instance", "$1", "node", "(.+)"))
-      or (up{job=~"redis|redis-sentinel"} == 0 and scrape_duration_seconds{job=~"redis|redis-sentinel"} > 4.5)
+      redis_up{job=~"redis|redis-sentinel", cluster="${cluster}", namespace="${namespace}"}
+      or (up{job=~"redis|redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0) + on (cluster, namespace, instance) group_left ()
+        max by (cluster, namespace, instance) (label_replace(vedette_node_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}, "instance", "$1", "node", "(.+)"))
+      or (up{job=~"redis|redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0 and scrape_duration_seconds{job=~"redis|redis-sentinel", cluster="${cluster}", namespace="${namespace}"} > 4.5)
   - record: cluster:redis_write_failure:info
     expr: |-
-      group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette"}
-      or label_replace((label_replace(irate(redis_errors_total{job="redis", err="OOM"}[1m]) > 0, "cause", "maxmemory", "", ""))
-      and on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")
-      or ((label_replace((label_replace(redis_memory_used_bytes{job="redis"} - redis_mem_not_counted_for_eviction_bytes > (redis_memory_max_bytes > 0) and on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}, "cause", "maxmemory", "", "")
-      or label_replace(irate(redis_errors_total{job="redis", err="NOREPLICAS"}[1m]) > 0, "cause", "min-replicas", "", "")
-      or label_replace(irate(redis_errors_total{job="redis", err="MISCONF"}[1m]) > 0 or redis_aof_last_write_status{job="redis"} == 0, "cause", "persistence", "", ""))
-      and on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")
-      or label_replace(group by (cluster, namespace) (up{job="redis"})
-      unless on (cluster) redis:is_master == 1
-      unless on (cluster) (up{job="redis"} == 0 and on (cluster) redis_sentinel_master_status{job="redis-sentinel"} == 1)
-      unless on (cluster) vedette_available{job="vedette", check="writes"} == 1, "cause", "no-master", "", ""))
-      unless on (cluster) vedette_available{job="vedette", check="writes"}))
+      group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette", cluster="${cluster}", namespace="${namespace}"}
+      or label_replace((label_replace(irate(redis_errors_total{job="redis", err="OOM", cluster="${cluster}", namespace="${namespace}"}[1m]) > 0, "cause", "maxmemory", "", ""))
+      and on (cluster, namespace, instance) redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1, "node", "$1", "instance", "(.+)")
+      or ((label_replace((label_replace(redis_memory_used_bytes{job="redis", cluster="${cluster}", namespace="${namespace}"} - redis_mem_not_counted_for_eviction_bytes{cluster="${cluster}", namespace="${namespace}"} > (redis_memory_max_bytes{cluster="${cluster}", namespace="${namespace}"} > 0) and on (cluster, namespace, instance) redis_instance_info{maxmemory_policy="noeviction", cluster="${cluster}", namespace="${namespace}"}, "cause", "maxmemory", "", "")
+      or label_replace(irate(redis_errors_total{job="redis", err="NOREPLICAS", cluster="${cluster}", namespace="${namespace}"}[1m]) > 0, "cause", "min-replicas", "", "")
+      or label_replace(irate(redis_errors_total{job="redis", err="MISCONF", cluster="${cluster}", namespace="${namespace}"}[1m]) > 0 or redis_aof_last_write_status{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0, "cause", "persistence", "", ""))
+      and on (cluster, namespace, instance) redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1, "node", "$1", "instance", "(.+)")
+      or label_replace(group by (cluster, namespace) (up{job="redis", cluster="${cluster}", namespace="${namespace}"})
+      unless on (cluster, namespace) redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1
+      unless on (cluster, namespace) (up{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0 and on (cluster, namespace) redis_sentinel_master_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 1)
+      unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="${cluster}", namespace="${namespace}"} == 1, "cause", "no-master", "", ""))
+      unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="${cluster}", namespace="${namespace}"}))
   - record: cluster:redis_masters:count
-    expr: sum by (cluster) (redis:is_master)
+    expr: sum by (cluster, namespace) (redis:is_master{cluster="${cluster}", namespace="${namespace}"})
   - record: cluster:redis_replicas:desired
     expr: |-
-      (sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job="vedette", kind="redis"}))
-        or count by (cluster) (up{job="redis"})) - 1
+      (sum by (cluster, namespace) (max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", kind="redis", cluster="${cluster}", namespace="${namespace}"}))
+        or count by (cluster, namespace) (up{job="redis", cluster="${cluster}", namespace="${namespace}"})) - 1
   - record: cluster:redis_sentinels:desired
     expr: |-
-      (sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job="vedette", kind="sentinel"}))
-        or count by (cluster) (up{job="redis-sentinel"}))
+      (sum by (cluster, namespace) (max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", kind="sentinel", cluster="${cluster}", namespace="${namespace}"}))
+        or count by (cluster, namespace) (up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}))
   - record: redis:replication_lag_bytes
     expr: |-
-      clamp_min(redis_master_repl_offset{job="redis"} - on (cluster, instance) group_right ()
-        redis_connected_slave_offset_bytes{job="redis"}, 0)
+      clamp_min(redis_master_repl_offset{job="redis", cluster="${cluster}", namespace="${namespace}"} - on (cluster, namespace, instance) group_right ()
+        redis_connected_slave_offset_bytes{job="redis", cluster="${cluster}", namespace="${namespace}"}, 0)
   - record: redis:replication_lag_seconds
-    expr: redis_connected_slave_lag_seconds{job="redis"}
+    expr: redis_connected_slave_lag_seconds{job="redis", cluster="${cluster}", namespace="${namespace}"}
   - record: redis:memory_used:ratio
-    expr: redis_memory_used_bytes{job="redis"} / (redis_memory_max_bytes{job="redis"} > 0)
+    expr: redis_memory_used_bytes{job="redis", cluster="${cluster}", namespace="${namespace}"} / (redis_memory_max_bytes{job="redis", cluster="${cluster}", namespace="${namespace}"} > 0)
   - record: redis:keyspace_lookups:rate5m
-    expr: rate(redis_keyspace_hits_total{job="redis"}[5m]) + rate(redis_keyspace_misses_total{job="redis"}[5m])
+    expr: rate(redis_keyspace_hits_total{job="redis", cluster="${cluster}", namespace="${namespace}"}[5m]) + rate(redis_keyspace_misses_total{job="redis", cluster="${cluster}", namespace="${namespace}"}[5m])
   - record: redis:keyspace_hits:ratio_rate5m
-    expr: rate(redis_keyspace_hits_total{job="redis"}[5m]) / (redis:keyspace_lookups:rate5m > 0)
+    expr: rate(redis_keyspace_hits_total{job="redis", cluster="${cluster}", namespace="${namespace}"}[5m]) / (redis:keyspace_lookups:rate5m{cluster="${cluster}", namespace="${namespace}"} > 0)
   - record: cluster:redis_keyspace_hits:ratio_rate5m
-    expr: sum by (cluster) (rate(redis_keyspace_hits_total{job="redis"}[5m])) / (sum by (cluster) (redis:keyspace_lookups:rate5m) > 0)
+    expr: sum by (cluster, namespace) (rate(redis_keyspace_hits_total{job="redis", cluster="${cluster}", namespace="${namespace}"}[5m])) / (sum by (cluster, namespace) (redis:keyspace_lookups:rate5m{cluster="${cluster}", namespace="${namespace}"}) > 0)
   - record: redis:client_commands:rate1m
     expr: |-
-      (rate(redis_commands_processed_total{job="redis"}[1m]) and on (cluster, instance) redis:is_master == 1)
-      or (sum by (cluster, instance, job) (rate(redis_commands_total{job="redis", cmd!~"append|bitfield|bitop|blmove|blmpop|blpop|brpop|brpoplpush|bzmpop|bzpopmax|bzpopmin|copy|decr|decrby|del|expire|expireat|flushall|flushdb|function\\|delete|function\\|flush|function\\|load|function\\|restore|geoadd|georadius|georadiusbymember|geosearchstore|getdel|getex|getset|hdel|hincrby|hincrbyfloat|hmset|hset|hsetnx|incr|incrby|incrbyfloat|linsert|lmove|lmpop|lpop|lpush|lpushx|lrem|lset|ltrim|migrate|move|mset|msetnx|persist|pexpire|pexpireat|pfadd|pfdebug|pfmerge|psetex|rename|renamenx|restore|restore-asking|rpop|rpoplpush|rpush|rpushx|sadd|sdiffstore|set|setbit|setex|setnx|setrange|sinterstore|smove|sort|spop|srem|sunionstore|swapdb|unlink|xack|xadd|xautoclaim|xclaim|xdel|xgroup\\|create|xgroup\\|createconsumer|xgroup\\|delconsumer|xgroup\\|destroy|xgroup\\|setid|xreadgroup|xsetid|xtrim|zadd|zdiffstore|zincrby|zinterstore|zmpop|zpopmax|zpopmin|zrangestore|zrem|zremrangebylex|zremrangebyrank|zremrangebyscore|zunionstore|ardel|ardelrange|arinsert|armset|arring|arseek|arset|cluster\\|flushslot|delex|delifeq|hexpire|hexpireat|hgetdel|hgetex|hpersist|hpexpire|hpexpireat|hsetex|increx|msetex|trimslots|vadd|vrem|vsetattr|xackdel|xcfgset|xdelex|xidmprecord|xnack|multi|exec|select|ping|replconf|replconf\\|getack|publish|spublish|script\\|flush"}[1m]))
-        and on (cluster, instance) redis:is_master == 0)
+      (rate(redis_commands_processed_total{job="redis", cluster="${cluster}", namespace="${namespace}"}[1m]) and on (cluster, namespace, instance) redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1)
+      or (sum by (cluster, namespace, instance, job) (rate(redis_commands_total{job="redis", cmd!~"append|bitfield|bitop|blmove|blmpop|blpop|brpop|brpoplpush|bzmpop|bzpopmax|bzpopmin|copy|decr|decrby|del|expire|expireat|flushall|flushdb|function\\|delete|function\\|flush|function\\|load|function\\|restore|geoadd|georadius|georadiusbymember|geosearchstore|getdel|getex|getset|hdel|hincrby|hincrbyfloat|hmset|hset|hsetnx|incr|incrby|incrbyfloat|linsert|lmove|lmpop|lpop|lpush|lpushx|lrem|lset|ltrim|migrate|move|mset|msetnx|persist|pexpire|pexpireat|pfadd|pfdebug|pfmerge|psetex|rename|renamenx|restore|restore-asking|rpop|rpoplpush|rpush|rpushx|sadd|sdiffstore|set|setbit|setex|setnx|setrange|sinterstore|smove|sort|spop|srem|sunionstore|swapdb|unlink|xack|xadd|xautoclaim|xclaim|xdel|xgroup\\|create|xgroup\\|createconsumer|xgroup\\|delconsumer|xgroup\\|destroy|xgroup\\|setid|xreadgroup|xsetid|xtrim|zadd|zdiffstore|zincrby|zinterstore|zmpop|zpopmax|zpopmin|zrangestore|zrem|zremrangebylex|zremrangebyrank|zremrangebyscore|zunionstore|ardel|ardelrange|arinsert|armset|arring|arseek|arset|cluster\\|flushslot|delex|delifeq|hexpire|hexpireat|hgetdel|hgetex|hpersist|hpexpire|hpexpireat|hsetex|increx|msetex|trimslots|vadd|vrem|vsetattr|xackdel|xcfgset|xdelex|xidmprecord|xnack|multi|exec|select|ping|replconf|replconf\\|getack|publish|spublish|script\\|flush", cluster="${cluster}", namespace="${namespace}"}[1m]))
+        and on (cluster, namespace, instance) redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 0)
   - record: cluster:redis_client_commands:rate1m
-    expr: sum by (cluster) (redis:client_commands:rate1m)
+    expr: sum by (cluster, namespace) (redis:client_commands:rate1m{cluster="${cluster}", namespace="${namespace}"})
 alerts:
   - rule:
       alert: RedisWritesFailing
       expr: |-
-        group by (cluster, namespace) (cluster:redis_write_failure:info)
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisWritesFailing", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_available{job="vedette", check="writes"} or redis:is_master == 1))
+        group by (cluster, namespace) (cluster:redis_write_failure:info{cluster="${cluster}", namespace="${namespace}"})
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisWritesFailing", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_available{job="vedette", check="writes", cluster="${cluster}", namespace="${namespace}"} or redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 10s
       labels:
         severity: critical
       annotations:
-        summary: "Writes to {{ $labels.cluster }} are failing{{ with printf \"cluster:redis_write_failure:info{cluster=%q}\" $labels.cluster | query }}{{ $node := . | first | label \"node\" }}{{ $cause := . | first | label \"cause\" }}: {{ if eq $cause \"no-master\" }}no node is master{{ end }}{{ if eq $cause \"down\" }}the master {{ $node }} is down{{ end }}{{ if eq $cause \"unresponsive\" }}the master {{ $node }} is not responding{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='busy'}\" $labels.cluster $node | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the likely client is {{ . }}{{ end }}{{ end }}{{ end }}{{ if eq $cause \"maxmemory\" }}{{ $node }} has reached maxmemory{{ range printf \"redis_memory_max_bytes{cluster=%q, instance=%q} > 0\" $labels.cluster $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ range $index, $each := printf \"vedette_memory_culprit_bytes{cluster=%q}\" $labels.cluster | query | sortByLabel \"rank\" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label \"grew_in\" $each }}{{ label \"culprit\" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label \"culprit\" $each }}{{ end }}{{ end }}{{ end }}{{ if eq $cause \"min-replicas\" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause \"persistence\" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause \"read-only\" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause \"loading\" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause \"busy\" }}{{ $node }} is busy running a script{{ end }}{{ end }}"
+        summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, namespace=%q, instance=%q} > 0" $labels.cluster $labels.namespace $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
         description: The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.
         runbook_url: "{{ $externalURL }}/alerts?search=RedisWritesFailing"
   - rule:
       alert: RedisEndpointFailing
       expr: |-
-        group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette"})
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEndpointFailing", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_available{job="vedette", check="endpoints"}))
+        group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette", cluster="${cluster}", namespace="${namespace}"})
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEndpointFailing", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_available{job="vedette", check="endpoints", cluster="${cluster}", namespace="${namespace}"}))
       for: 10s
       labels:
         severity: critical
       annotations:
-        summary: "Some clients of {{ $labels.cluster }} cannot write{{ with printf \"vedette_endpoint_failure{cluster=%q}\" $labels.cluster | query }}: {{ . | first | label \"kind\" }} {{ . | first | label \"address\" }} {{ if eq (. | first | label \"cause\") \"maxclients\" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='clients'}\" $labels.cluster $labels.node | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the largest client is {{ . }}{{ end }}{{ end }}"
+        summary: 'Some clients of {{ $labels.cluster }} cannot write{{ with printf "vedette_endpoint_failure{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}: {{ . | first | label "kind" }} {{ . | first | label "address" }} {{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
         description: The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.
         runbook_url: "{{ $externalURL }}/alerts?search=RedisEndpointFailing"
   - rule:
       alert: RedisNoMaster
       expr: |-
-        group by (cluster, namespace) (up{job="redis"})
-        unless on (cluster) redis:is_master == 1
-        unless on (cluster) (up{job="redis"} == 0 and on (cluster) redis_sentinel_master_status{job="redis-sentinel"} == 1)
-        unless on (cluster) vedette_available{job="vedette", check="writes"} == 1
+        group by (cluster, namespace) (up{job="redis", cluster="${cluster}", namespace="${namespace}"})
+        unless on (cluster, namespace) redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1
+        unless on (cluster, namespace) (up{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0 and on (cluster, namespace) redis_sentinel_master_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 1)
+        unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="${cluster}", namespace="${namespace}"} == 1
       for: 30s
       labels:
         severity: critical
@@ -99,9 +99,9 @@ alerts:
   - rule:
       alert: RedisMultipleMasters
       expr: |-
-        count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMultipleMasters", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis:is_master))
+        count by (cluster, namespace) (redis_instance_info{job="redis", role="master", cluster="${cluster}", namespace="${namespace}"}) > 1
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMultipleMasters", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (redis:is_master{cluster="${cluster}", namespace="${namespace}"}))
       for: 30s
       labels:
         severity: critical
@@ -112,11 +112,11 @@ alerts:
   - rule:
       alert: RedisSentinelQuorumLost
       expr: |-
-        max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0
-        or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel"}) < ${majority}
-          unless on (cluster) redis_sentinel_master_ckquorum_status{job="redis-sentinel"} == 1)
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelQuorumLost", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis:node_up{job="redis-sentinel"}))
+        max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}) == 0
+        or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}) < ${majority}
+          unless on (cluster, namespace) redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 1)
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelQuorumLost", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}))
       for: 30s
       labels:
         severity: critical
@@ -127,9 +127,9 @@ alerts:
   - rule:
       alert: RedisSentinelsDisagree
       expr: |-
-        count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelsDisagree", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis_sentinel_master_status{job="redis-sentinel"}))
+        count by (cluster, namespace) (count by (cluster, namespace, master_address) (redis_sentinel_master_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"})) > 1
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelsDisagree", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (redis_sentinel_master_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}))
       for: 30s
       labels:
         severity: critical
@@ -140,11 +140,11 @@ alerts:
   - rule:
       alert: RedisPersistenceFailing
       expr: |-
-        redis_rdb_last_bgsave_status{job="redis"} == 0
-        or redis_aof_last_write_status{job="redis"} == 0
-        or redis_aof_last_bgrewrite_status{job="redis"} == 0
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisPersistenceFailing", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        redis_rdb_last_bgsave_status{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0
+        or redis_aof_last_write_status{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0
+        or redis_aof_last_bgrewrite_status{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisPersistenceFailing", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 30s
       labels:
         severity: critical
@@ -156,10 +156,10 @@ alerts:
   - rule:
       alert: RedisHostDown
       expr: |-
-        group by (cluster, namespace, host) (up{job="vedette", host!=""} == 0
-        and on (cluster, host) redis:node_up{job="redis-sentinel"} == 0)
-        or on (cluster, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisHostDown", alertstate="firing"})
-          and on (cluster, host) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, host) (redis:node_up{job="redis-sentinel"}))
+        group by (cluster, namespace, host) (up{job="vedette", host!="", cluster="${cluster}", namespace="${namespace}"} == 0
+        and on (cluster, namespace, host) redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0)
+        or on (cluster, namespace, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisHostDown", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, host) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, host) (redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}))
       for: 45s
       labels:
         severity: warning
@@ -170,10 +170,10 @@ alerts:
   - rule:
       alert: RedisNodeDown
       expr: |-
-        redis:node_up{job="redis"} == 0
-        unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisNodeDown", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis:node_up))
+        redis:node_up{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0
+        unless on (cluster, namespace, instance) label_replace(vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"} == 0, "instance", "$1", "node", "(.+)")
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisNodeDown", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis:node_up{cluster="${cluster}", namespace="${namespace}"}))
       for: 1m
       labels:
         severity: warning
@@ -185,10 +185,10 @@ alerts:
   - rule:
       alert: RedisSentinelDown
       expr: |-
-        redis:node_up{job="redis-sentinel"} == 0
-        unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelDown", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis:node_up))
+        redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0
+        unless on (cluster, namespace, instance) label_replace(vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"} == 0, "instance", "$1", "node", "(.+)")
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelDown", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis:node_up{cluster="${cluster}", namespace="${namespace}"}))
       for: 1m
       labels:
         severity: warning
@@ -200,8 +200,8 @@ alerts:
   - rule:
       alert: RedisExporterDown
       expr: |-
-        up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0
-        unless on (cluster, host) up{job="vedette", host!=""} == 0
+        up{job=~"redis|redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0 unless on (cluster, namespace, instance) redis:node_up{cluster="${cluster}", namespace="${namespace}"} == 0
+        unless on (cluster, namespace, host) up{job="vedette", host!="", cluster="${cluster}", namespace="${namespace}"} == 0
       for: 1m
       labels:
         severity: warning
@@ -212,9 +212,9 @@ alerts:
   - rule:
       alert: RedisReplicaLinkDown
       expr: |-
-        redis_master_link_up{job="redis"} == 0
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkDown", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        redis_master_link_up{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkDown", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 1m
       labels:
         severity: warning
@@ -227,10 +227,10 @@ alerts:
   - rule:
       alert: RedisReplicasMissing
       expr: |-
-        (redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:desired)
-        and on (cluster, instance) redis:is_master == 1
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicasMissing", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        (redis_connected_slaves{job="redis", cluster="${cluster}", namespace="${namespace}"} < on (cluster, namespace) group_left () cluster:redis_replicas:desired{cluster="${cluster}", namespace="${namespace}"})
+        and on (cluster, namespace, instance) redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicasMissing", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 2m
       labels:
         severity: warning
@@ -242,9 +242,9 @@ alerts:
   - rule:
       alert: RedisReplicationLag
       expr: |-
-        redis:replication_lag_bytes > ${threshold}
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicationLag", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        redis:replication_lag_bytes{cluster="${cluster}", namespace="${namespace}"} > ${threshold}
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicationLag", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 2m
       labels:
         severity: warning
@@ -258,9 +258,9 @@ alerts:
   - rule:
       alert: RedisReplicaUnresponsive
       expr: |-
-        redis:replication_lag_seconds > ${threshold}
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaUnresponsive", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        redis:replication_lag_seconds{cluster="${cluster}", namespace="${namespace}"} > ${threshold}
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaUnresponsive", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 1m
       labels:
         severity: warning
@@ -274,10 +274,10 @@ alerts:
   - rule:
       alert: RedisFullResyncs
       expr: |-
-        increase(redis_replica_resyncs_full{job="redis"}[15m]) > ${threshold} * ${replicas}
-        and redis_replica_resyncs_full{job="redis"} > ${threshold} * ${replicas}
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFullResyncs", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        increase(redis_replica_resyncs_full{job="redis", cluster="${cluster}", namespace="${namespace}"}[15m]) > ${threshold} * ${replicas}
+        and redis_replica_resyncs_full{job="redis", cluster="${cluster}", namespace="${namespace}"} > ${threshold} * ${replicas}
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFullResyncs", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 0ms
       labels:
         severity: warning
@@ -290,10 +290,10 @@ alerts:
   - rule:
       alert: RedisReplicaLinkFlapping
       expr: |-
-        increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > ${threshold} * ${replicas}
-        unless on (cluster) resets(redis_uptime_in_seconds{job="redis"}[15m]) > 0
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkFlapping", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        increase(redis_replica_partial_resync_accepted{job="redis", cluster="${cluster}", namespace="${namespace}"}[15m]) > ${threshold} * ${replicas}
+        unless on (cluster, namespace) resets(redis_uptime_in_seconds{job="redis", cluster="${cluster}", namespace="${namespace}"}[15m]) > 0
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkFlapping", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 0ms
       labels:
         severity: warning
@@ -306,10 +306,10 @@ alerts:
   - rule:
       alert: RedisSentinelPeersLost
       expr: |-
-        redis_sentinel_master_ok_sentinels{job="redis-sentinel"}
-        < on (cluster) group_left () cluster:redis_sentinels:desired
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelPeersLost", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        redis_sentinel_master_ok_sentinels{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}
+        < on (cluster, namespace) group_left () cluster:redis_sentinels:desired{cluster="${cluster}", namespace="${namespace}"}
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelPeersLost", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 2m
       labels:
         severity: warning
@@ -320,14 +320,14 @@ alerts:
   - rule:
       alert: RedisMemoryHigh
       expr: |-
-        redis:memory_used:ratio > ${threshold}
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryHigh", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        redis:memory_used:ratio{cluster="${cluster}", namespace="${namespace}"} > ${threshold}
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryHigh", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 5m
       labels:
         severity: warning
       annotations:
-        summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
+        summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
         description: At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what uses the memory, and what to do.
         runbook_url: "{{ $externalURL }}/alerts?search=RedisMemoryHigh"
     threshold: 0.9
@@ -335,14 +335,14 @@ alerts:
   - rule:
       alert: RedisMemoryFillingUp
       expr: |-
-        min by (cluster, namespace) (vedette_memory_until_full_seconds{job="vedette"}) < ${threshold}
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryFillingUp", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        min by (cluster, namespace) (vedette_memory_until_full_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"}) < ${threshold}
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryFillingUp", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 1m
       labels:
         severity: warning
       annotations:
-        summary: the memory of {{ $labels.cluster }} will be full in {{ $value | humanizeDuration }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}
+        summary: the memory of {{ $labels.cluster }} will be full in {{ $value | humanizeDuration }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}
         description: The master's memory grows steadily. At maxmemory, it evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what grows, and what to do.
         runbook_url: "{{ $externalURL }}/alerts?search=RedisMemoryFillingUp"
     threshold: 14400
@@ -350,24 +350,24 @@ alerts:
   - rule:
       alert: RedisEvicting
       expr: |-
-        rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEvicting", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        rate(redis_evicted_keys_total{job="redis", cluster="${cluster}", namespace="${namespace}"}[5m]) > 0
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEvicting", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 5m
       labels:
         severity: warning
       annotations:
-        summary: '{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
+        summary: '{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
         description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss: run `vedette top` to see what uses the memory. For a cache, it is expected: set `profile: cache`, which disables this alert."
         runbook_url: "{{ $externalURL }}/alerts?search=RedisEvicting"
     omittedForCache: true
   - rule:
       alert: RedisLowHitRate
       expr: |-
-        redis:keyspace_hits:ratio_rate5m < ${threshold} and redis:keyspace_lookups:rate5m > 10
-        unless on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLowHitRate", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        redis:keyspace_hits:ratio_rate5m{cluster="${cluster}", namespace="${namespace}"} < ${threshold} and redis:keyspace_lookups:rate5m{cluster="${cluster}", namespace="${namespace}"} > 10
+        unless on (cluster, namespace, instance) redis_instance_info{maxmemory_policy="noeviction", cluster="${cluster}", namespace="${namespace}"}
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLowHitRate", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 15m
       labels:
         severity: warning
@@ -379,67 +379,67 @@ alerts:
   - rule:
       alert: RedisMainThreadBusy
       expr: |-
-        group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="busy"})
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMainThreadBusy", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="busy", cluster="${cluster}", namespace="${namespace}"})
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMainThreadBusy", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 1m
       labels:
         severity: warning
       annotations:
-        summary: the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy{{ with printf "vedette_master_condition{cluster=%q, node=%q, condition='busy'}" $labels.cluster $labels.node | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
+        summary: the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
         description: The master runs one command at a time and has almost no capacity left, so all clients wait. A failover does not help. Run `vedette status` to see the commands and how to find their client.
         runbook_url: "{{ $externalURL }}/alerts?search=RedisMainThreadBusy"
   - rule:
       alert: RedisLatencyHigh
       expr: |-
-        group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="latency"})
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLatencyHigh", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="latency", cluster="${cluster}", namespace="${namespace}"})
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLatencyHigh", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 2m
       labels:
         severity: warning
       annotations:
-        summary: requests to {{ $labels.node }} in {{ $labels.cluster }} are slow{{ with printf "vedette_master_condition{cluster=%q, node=%q, condition='latency'}" $labels.cluster $labels.node | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
+        summary: requests to {{ $labels.node }} in {{ $labels.cluster }} are slow{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "latency" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
         description: Requests wait behind other work on the master's main thread. Run `vedette status` to see the commands and how to find their client.
         runbook_url: "{{ $externalURL }}/alerts?search=RedisLatencyHigh"
   - rule:
       alert: RedisClientsHigh
       expr: |-
-        max by (cluster, instance) (redis_connected_clients{job="redis"})
-        / max by (cluster, instance) (redis_config_maxclients{job="redis"} or label_replace(vedette_max_clients{job="vedette"}, "instance", "$1", "node", "(.+)")) > ${threshold}
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsHigh", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        max by (cluster, namespace, instance) (redis_connected_clients{job="redis", cluster="${cluster}", namespace="${namespace}"})
+        / max by (cluster, namespace, instance) (redis_config_maxclients{job="redis", cluster="${cluster}", namespace="${namespace}"} or label_replace(vedette_max_clients{job="vedette", cluster="${cluster}", namespace="${namespace}"}, "instance", "$1", "node", "(.+)")) > ${threshold}
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsHigh", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 5m
       labels:
         severity: warning
         node: "{{ $labels.instance }}"
       annotations:
-        summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='clients'}\" $labels.cluster $labels.instance | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the largest client is {{ . }}{{ end }}{{ end }}"
+        summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
         description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
         runbook_url: "{{ $externalURL }}/alerts?search=RedisClientsHigh"
     threshold: 0.8
   - rule:
       alert: RedisClientsRejected
       expr: |-
-        increase(redis_rejected_connections_total{job="redis"}[5m]) > 0
-        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsRejected", alertstate="firing"})
-          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+        increase(redis_rejected_connections_total{job="redis", cluster="${cluster}", namespace="${namespace}"}[5m]) > 0
+        or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsRejected", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 0ms
       labels:
         severity: warning
         node: "{{ $labels.instance }}"
       annotations:
-        summary: "{{ $labels.instance }} of {{ $labels.cluster }} has recently rejected connections{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='clients'}\" $labels.cluster $labels.instance | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the largest client is {{ . }}{{ end }}{{ end }}"
+        summary: '{{ $labels.instance }} of {{ $labels.cluster }} has recently rejected connections{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
         description: The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.
         runbook_url: "{{ $externalURL }}/alerts?search=RedisClientsRejected"
   - rule:
       alert: RedisFailoverHappened
       expr: |-
-        max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[10m]))) > 0
-        or max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover"}) < 600
-        or (max by (cluster) (changes(redis_sentinel_master_config_epoch{job="redis-sentinel"}[10m])) > 0
-          or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job="redis-sentinel"}[10m]))) > 1)
-          unless on (cluster) up{job="vedette"} == 1
+        max by (cluster, namespace) (sum by (cluster, namespace, host) (increase(vedette_failovers_total{job="vedette", cluster="${cluster}", namespace="${namespace}"}[10m]))) > 0
+        or max by (cluster, namespace) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover", cluster="${cluster}", namespace="${namespace}"}) < 600
+        or (max by (cluster, namespace) (changes(redis_sentinel_master_config_epoch{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}[10m])) > 0
+          or count by (cluster, namespace) (count by (cluster, namespace, master_address) (count_over_time(redis_sentinel_master_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}[10m]))) > 1)
+          unless on (cluster, namespace) up{job="vedette", cluster="${cluster}", namespace="${namespace}"} == 1
       for: 30s
       labels:
         severity: info
@@ -450,9 +450,9 @@ alerts:
   - rule:
       alert: RedisFailoverStorm
       expr: |-
-        round(max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[1h])))) >= ${threshold}
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFailoverStorm", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        round(max by (cluster, namespace) (sum by (cluster, namespace, host) (increase(vedette_failovers_total{job="vedette", cluster="${cluster}", namespace="${namespace}"}[1h])))) >= ${threshold}
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFailoverStorm", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 0ms
       labels:
         severity: critical
@@ -464,8 +464,8 @@ alerts:
   - rule:
       alert: RedisNodeRestarted
       expr: |-
-        redis_uptime_in_seconds < 300
-        and redis_uptime_in_seconds < max_over_time(redis_uptime_in_seconds[1h])
+        redis_uptime_in_seconds{cluster="${cluster}", namespace="${namespace}"} < 300
+        and redis_uptime_in_seconds{cluster="${cluster}", namespace="${namespace}"} < max_over_time(redis_uptime_in_seconds{cluster="${cluster}", namespace="${namespace}"}[1h])
       for: 0ms
       labels:
         severity: info
@@ -476,9 +476,9 @@ alerts:
   - rule:
       alert: VedetteWritesDropped
       expr: |-
-        max by (cluster, id, kind, node, amount) (vedette_incident{job="vedette", kind="lost-writes"}) > 0
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteWritesDropped", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        max by (cluster, namespace, id, kind, node, amount) (vedette_incident{job="vedette", kind="lost-writes", cluster="${cluster}", namespace="${namespace}"}) > 0
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteWritesDropped", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 0ms
       labels:
         severity: warning
@@ -489,9 +489,9 @@ alerts:
   - rule:
       alert: VedetteKeyCountDrop
       expr: |-
-        max by (cluster, id, amount) (vedette_incident{job="vedette", kind="mass-deletion"}) > 0
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteKeyCountDrop", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        max by (cluster, namespace, id, amount) (vedette_incident{job="vedette", kind="mass-deletion", cluster="${cluster}", namespace="${namespace}"}) > 0
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteKeyCountDrop", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 0ms
       labels:
         severity: warning
@@ -502,9 +502,9 @@ alerts:
   - rule:
       alert: VedetteBackupFailed
       expr: |-
-        max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED"} > 0 or vedette_incident{job="vedette", kind="archive-damage"} > 0)
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        max by (cluster, namespace) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED", cluster="${cluster}", namespace="${namespace}"} > 0 or vedette_incident{job="vedette", kind="archive-damage", cluster="${cluster}", namespace="${namespace}"} > 0)
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 1m
       labels:
         severity: warning
@@ -515,11 +515,11 @@ alerts:
   - rule:
       alert: VedetteBackupOld
       expr: |-
-        time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
-        or time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > ${threshold} unless on (cluster) max by (cluster) (vedette_backup_period_seconds{job="vedette"})
-        or max by (cluster) (max_over_time(up{job="vedette"}[1h] offset ${threshold}s)) unless on (cluster) max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"})
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
+        or time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"}) > ${threshold} unless on (cluster, namespace) max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
+        or max by (cluster, namespace) (max_over_time(up{job="vedette", cluster="${cluster}", namespace="${namespace}"}[1h] offset ${threshold}s)) unless on (cluster, namespace) max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 5m
       labels:
         severity: warning
@@ -529,16 +529,16 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteBackupOld"
     threshold: 604800
     cacheExpr: |-
-      time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
-      or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing"})
-        and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+      time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
+      or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+        and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
   - rule:
       alert: VedetteMemoryLow
       expr: |-
-        min by (cluster, host) (vedette_host_memory_available_bytes{job="vedette"}
-          / vedette_host_memory_total_bytes{job="vedette"}) < ${threshold}
-        or on (cluster, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteMemoryLow", alertstate="firing"})
-          and on (cluster, host) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, host) (up{job="vedette"} == 1))
+        min by (cluster, namespace, host) (vedette_host_memory_available_bytes{job="vedette", cluster="${cluster}", namespace="${namespace}"}
+          / vedette_host_memory_total_bytes{job="vedette", cluster="${cluster}", namespace="${namespace}"}) < ${threshold}
+        or on (cluster, namespace, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteMemoryLow", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace, host) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, host) (up{job="vedette", cluster="${cluster}", namespace="${namespace}"} == 1))
       for: 5m
       labels:
         severity: warning
@@ -550,9 +550,9 @@ alerts:
   - rule:
       alert: VedetteCertificateExpires
       expr: |-
-        max by (cluster, node) (vedette_findings{job="vedette", code=~"CERTIFICATE_EXPIRES|CERTIFICATE_RENEWAL_FAILED"}) > 0
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteCertificateExpires", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        max by (cluster, namespace, node) (vedette_findings{job="vedette", code=~"CERTIFICATE_EXPIRES|CERTIFICATE_RENEWAL_FAILED", cluster="${cluster}", namespace="${namespace}"}) > 0
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteCertificateExpires", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 1m
       labels:
         severity: warning
@@ -563,9 +563,9 @@ alerts:
   - rule:
       alert: VedetteAlertsUndelivered
       expr: |-
-        max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteAlertsUndelivered", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        max by (cluster, namespace) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED", cluster="${cluster}", namespace="${namespace}"}) > 0
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteAlertsUndelivered", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 0ms
       labels:
         severity: warning
@@ -575,7 +575,7 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteAlertsUndelivered"
   - rule:
       alert: VedetteSupervisorDown
-      expr: up{job="vedette"} == 0
+      expr: up{job="vedette", cluster="${cluster}", namespace="${namespace}"} == 0
       for: 1m
       labels:
         severity: warning
@@ -586,9 +586,9 @@ alerts:
   - rule:
       alert: VedetteFindingError
       expr: |-
-        max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteFindingError", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error", cluster="${cluster}", namespace="${namespace}"}) > 0
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteFindingError", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 2m
       labels:
         severity: critical
@@ -599,19 +599,19 @@ alerts:
   - rule:
       alert: VedetteLossUnknown
       expr: |-
-        max by (cluster, id) (vedette_incident_notice{job="vedette"}) > 0
-        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteLossUnknown", alertstate="firing"})
-          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        max by (cluster, namespace, id) (vedette_incident_notice{job="vedette", cluster="${cluster}", namespace="${namespace}"}) > 0
+        or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteLossUnknown", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 30s
       labels:
         severity: info
       annotations:
-        summary: '{{ $labels.cluster }}: {{ with printf "vedette_incident_notice{cluster=%q, id=%q}" $labels.cluster $labels.id | query }}{{ . | first | label "text" }}{{ else }}it is unknown whether writes were lost{{ end }}'
+        summary: '{{ $labels.cluster }}: {{ with printf "vedette_incident_notice{cluster=%q, namespace=%q, id=%q}" $labels.cluster $labels.namespace $labels.id | query }}{{ . | first | label "text" }}{{ else }}it is unknown whether writes were lost{{ end }}'
         description: Nothing proves a loss, or rules one out. Run `vedette history --incidents` for the current evidence. This notification is sent once, and needs no acknowledgment.
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteLossUnknown"
   - rule:
       alert: VedetteNodeStopped
-      expr: max by (cluster, node) (vedette_node_desired_up{job="vedette"}) == 0
+      expr: max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}) == 0
       for: 1m
       labels:
         severity: info
@@ -621,7 +621,7 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteNodeStopped"
   - rule:
       alert: VedetteMasterMoved
-      expr: max by (cluster, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover"}) < 600
+      expr: max by (cluster, namespace, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover", cluster="${cluster}", namespace="${namespace}"}) < 600
       for: 0ms
       labels:
         severity: info
@@ -631,7 +631,7 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteMasterMoved"
 testAlert:
   alert: VedetteTest
-  expr: vedette_test_alert{job="vedette"} == 1
+  expr: vedette_test_alert{job="vedette", cluster="${cluster}", namespace="${namespace}"} == 1
   labels:
     severity: info
   annotations:
@@ -643,36 +643,81 @@ inhibitRules:
       - name: alertname
         matchType: =~
         value: RedisWritesFailing
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisNoMaster|RedisSentinelQuorumLost|RedisPersistenceFailing|RedisMemoryHigh|RedisMemoryFillingUp
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisMemoryFillingUp
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisMemoryHigh
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisWritesFailing|RedisNoMaster
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisHostDown|RedisNodeDown|RedisReplicaLinkDown|RedisReplicasMissing|RedisReplicationLag|RedisReplicaUnresponsive|RedisSentinelDown|RedisSentinelPeersLost|RedisExporterDown|VedetteSupervisorDown
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisWritesFailing|RedisNoMaster
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
@@ -680,33 +725,72 @@ inhibitRules:
       - name: code
         matchType: =~
         value: NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NO_QUORUM|NO_MASTER|SENTINELS_UNRESPONSIVE|SAVE_FAILING|AOF_FAILING|ALL_DOWN|ALL_UNREACHABLE|NOT_STARTED|MASTER_IS_REPLICA|MASTER_FENCED|TOO_FEW_REPLICAS|NODE_LOADING|MEMORY_HIGH|TRACKING_TABLE_LARGE
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisWritesFailing|RedisMainThreadBusy
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisLatencyHigh
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisEndpointFailing
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisNodeDown|RedisClientsHigh|RedisClientsRejected
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
       - node
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisEndpointFailing
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
@@ -714,22 +798,48 @@ inhibitRules:
       - name: code
         matchType: =~
         value: PROXY_DOWN|VIRTUAL_IP_MISSING|CLIENT_LIMIT_REACHED
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisSentinelQuorumLost
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisSentinelDown
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisSentinelQuorumLost
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
@@ -737,33 +847,72 @@ inhibitRules:
       - name: code
         matchType: =~
         value: NO_QUORUM|NO_MASTER|SENTINELS_UNRESPONSIVE
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisSentinelQuorumLost|RedisSentinelDown
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisSentinelPeersLost
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisHostDown
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisNodeDown|RedisSentinelDown|VedetteSupervisorDown
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
       - host
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisHostDown|RedisWritesFailing|RedisNoMaster
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
@@ -771,12 +920,25 @@ inhibitRules:
       - name: code
         matchType: =~
         value: HOST_UNREACHABLE
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisNodeDown|RedisSentinelDown
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
@@ -784,34 +946,73 @@ inhibitRules:
       - name: code
         matchType: =~
         value: NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NODE_AUTH|CLIENT_LIMIT_REACHED
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
       - node
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisNodeDown
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisReplicationLag|RedisReplicaUnresponsive
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
       - node
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisNodeDown|RedisReplicaLinkDown
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisReplicasMissing
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisPersistenceFailing
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
@@ -819,24 +1020,50 @@ inhibitRules:
       - name: code
         matchType: =~
         value: SAVE_FAILING|AOF_FAILING
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
       - node
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisPersistenceFailing
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
         value: RedisReplicaLinkDown
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace
       - node
   - sourceMatch:
       - name: alertname
         matchType: =~
         value: RedisMultipleMasters
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     targetMatch:
       - name: alertname
         matchType: =~
@@ -844,5 +1071,12 @@ inhibitRules:
       - name: code
         matchType: =~
         value: TWO_MASTERS|STALE_MASTER
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
     equal:
       - cluster
+      - namespace

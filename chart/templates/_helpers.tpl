@@ -78,6 +78,11 @@ annotations:
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end }}
 {{- end }}
 
+{{/* The rules in files/alerts.yaml as JSON, restricted to this release. JSON quotes a name that looks like a number. */}}
+{{- define "vedette.alertsFile" -}}
+{{- .Files.Get "files/alerts.yaml" | fromYaml | toRawJson | replace "${cluster}" (include "vedette.fullname" .) | replace "${namespace}" .Release.Namespace }}
+{{- end }}
+
 {{- define "vedette.usersSecretName" -}}
 {{- .Values.auth.existingSecret | default (printf "%s-users" (include "vedette.fullname" .)) }}
 {{- end }}

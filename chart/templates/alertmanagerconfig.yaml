@@ -7,5 +7,5 @@ metadata:
   {{- include "vedette.metadata" (dict "root" . "suffix" "inhibit-rules") | nindent 2 }}
 spec:
   inhibitRules:
-    {{- (.Files.Get "files/alerts.yaml" | fromYaml).inhibitRules | toYaml | nindent 4 }}
+    {{- (include "vedette.alertsFile" . | fromJson).inhibitRules | toYaml | nindent 4 }}
 {{- end }}

@@ -3,7 +3,7 @@
 Applies `metrics.alerts` and the cluster's size to the rules in files/alerts.yaml, which are the same in every runtime.
 */}}
 {{- if and .Values.metrics.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") }}
-{{- $file := .Files.Get "files/alerts.yaml" | fromYaml }}
+{{- $file := include "vedette.alertsFile" . | fromJson }}
 {{- $replicas := int .Values.replica.replicas }}
 {{- $defaultPolicy := toJson .Values.config.profile | contains `"cache"` | ternary "allkeys-lru" "noeviction" }}
 {{- $isCache := dig "redis" "config" "maxmemory-policy" $defaultPolicy .Values.config | hasPrefix "allkeys-" }}

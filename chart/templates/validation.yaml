@@ -69,7 +69,7 @@ template renders no objects. The init containers check the remaining rules of `v
 
 {{- range $key := list "relabelings" "metricRelabelings" }}
 {{- range index $.Values.metrics.serviceMonitor $key }}
-{{- if has .targetLabel (list "job" "instance") }}
+{{- if has .targetLabel (list "job" "instance" "cluster" "namespace") }}
 {{- $errors = append $errors (printf "metrics.serviceMonitor.%s: the alerts need the chart's own value of the label %s. Choose another targetLabel" $key .targetLabel) | uniq }}
 {{- end }}
 {{- end }}

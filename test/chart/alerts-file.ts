@@ -13,11 +13,14 @@ import {
   getRunbookUrl,
   toPrometheusAlertRule,
 } from "../../src/render/monitoring/prometheus-config.ts";
+import { scopePromql, scopeRule } from "../../src/render/monitoring/promql-scope.ts";
 import { buildRecordingRules } from "../../src/render/monitoring/recording-rules.ts";
 import { createPromqlRangeWindows, formatPromDuration } from "../../src/render/monitoring/rule-timing.ts";
 
+const SCOPE = { cluster: "${cluster}", namespace: "${namespace}" };
+
 /**
- * Renders chart/files/alerts.yaml: the rules of all runtimes, with placeholders for the numbers that
+ * Renders chart/files/alerts.yaml: the rules of all runtimes, with placeholders for the names and numbers that
  * chart/templates/prometheusrule.yaml fills in.
  */
 export function renderAlertsFile(monitoring: MonitoringSettings): string {
@@ -36,17 +39,19 @@ export function renderAlertsFile(monitoring: MonitoringSettings): string {
     );
     const rule = { alert, expr, severity, for: formatPromDuration(forMs), ...template };
     return {
-      rule: toPrometheusAlertRule(rule, getRunbookUrl(monitoring, alert)),
+      rule: scopeRule(toPrometheusAlertRule(rule, getRunbookUrl(monitoring, alert)), SCOPE),
       ...(threshold != null && { threshold }),
-      ...(cacheExpr !== expr && { cacheExpr: keepFiringWithoutData(alert, cacheExpr) }),
+      ...(cacheExpr !== expr && { cacheExpr: scopePromql(keepFiringWithoutData(alert, cacheExpr), SCOPE) }),
       ...(FULL_MEMORY_ALERTS.has(alert) && { omittedForCache: true }),
       ...(REPLICATION_ALERTS.has(alert) && { requiresReplicas: true }),
     };
   });
   const content = {
-    recordingRules: buildRecordingRules(monitoring).map(({ record, expr }) => ({ record, expr })),
+    recordingRules: buildRecordingRules(monitoring).map(({ record, expr }) =>
+      scopeRule({ record, expr }, SCOPE),
+    ),
     alerts,
-    testAlert: buildTestAlertRule(monitoring),
+    testAlert: scopeRule(buildTestAlertRule(monitoring), SCOPE),
     inhibitRules: INHIBIT_RULES.map(({ source, target, equal }) => ({
       sourceMatch: toMatchers(source),
       targetMatch: toMatchers(target),
@@ -61,5 +66,8 @@ export function renderAlertsFile(monitoring: MonitoringSettings): string {
 const placeholder = (name: string) => `\${${name}}` as never;
 
 function toMatchers(patterns: InhibitRule["source"]) {
-  return Object.entries(patterns).map(([name, value]) => ({ name, matchType: "=~", value }));
+  return [
+    ...Object.entries(patterns).map(([name, value]) => ({ name, matchType: "=~", value })),
+    ...Object.entries(SCOPE).map(([name, value]) => ({ name, matchType: "=", value })),
+  ];
 }

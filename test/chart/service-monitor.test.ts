@@ -69,6 +69,8 @@ describe("the ServiceMonitor", () => {
     [{ interval: "500ms" }, /interval.*pattern/],
     [{ relabelings: [{ targetLabel: "job", replacement: "cache" }] }, /\.relabelings: .*label job/],
     [{ metricRelabelings: [{ targetLabel: "instance" }] }, /\.metricRelabelings: .*label instance/],
+    [{ relabelings: [{ targetLabel: "cluster", replacement: "eu-1" }] }, /\.relabelings: .*label cluster/],
+    [{ metricRelabelings: [{ targetLabel: "namespace" }] }, /\.metricRelabelings: .*label namespace/],
   ])("refuses a value that would break the alerts: %j", async (values, message) => {
     await expect(renderTemplates({ metrics: { enabled: true, serviceMonitor: values } })).rejects.toThrow(
       message,

@@ -424,9 +424,14 @@ describe("Helm chart", () => {
     const text = getConfigText(objects);
     const topology = parseConfig(text);
     const expected = parse(renderPrometheusRules(topology, topology.monitoring!)) as unknown;
-    // The chart spells out two durations that Prometheus treats as equal.
+    // The chart spells out two durations that Prometheus treats as equal, and also selects its namespace.
     const normalize = (spec: unknown) =>
-      JSON.parse(JSON.stringify(spec).replaceAll('"for":"0ms",', "").replaceAll("604800s", "7d")) as unknown;
+      JSON.parse(
+        JSON.stringify(spec)
+          .replaceAll('"for":"0ms",', "")
+          .replaceAll("604800s", "7d")
+          .replaceAll(String.raw`, namespace=\"default\"`, ""),
+      ) as unknown;
     for (const rendered of [objects, await renderTemplates(buildChartValues(topology, text))])
       expect(normalize(findObject(rendered, "PrometheusRule", "cache-rules").spec)).toEqual(expected);
   });

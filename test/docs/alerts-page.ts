@@ -7,6 +7,7 @@ const INTRODUCTION = `# Alerts
 
 Vedette generates these Prometheus alerting rules. \`vedette alerts\` shows the alerts that are firing, and each alert
 has a runbook. The expressions are those of the default configuration: three replicas and three Sentinels.
+In the rule files, each expression also [selects its own cluster](../guides/monitoring.md#several-clusters-in-one-prometheus).
 
 To disable an alert, or to change its delay (\`for\`) or its \`threshold\`, set \`monitoring.alerts\` in the
 [configuration](configuration.md). To deliver alerts, see [Monitoring](../guides/monitoring.md).`;

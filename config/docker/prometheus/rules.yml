@@ -6,89 +6,89 @@ groups:
     rules:
       - record: redis:is_master
         expr: |-
-          max by (cluster, instance) (redis_instance_info{job="redis", role="master"})
-          or max by (cluster, instance) (redis_instance_info{job="redis", role="slave"}) * 0
+          max by (cluster, namespace, instance) (redis_instance_info{job="redis", role="master", cluster="mymaster"})
+          or max by (cluster, namespace, instance) (redis_instance_info{job="redis", role="slave", cluster="mymaster"}) * 0
       - record: redis:node_up
         expr: |-
-          redis_up{job=~"redis|redis-sentinel"}
-          or (up{job=~"redis|redis-sentinel"} == 0) + on (cluster, instance) group_left ()
-            max by (cluster, instance) (label_replace(vedette_node_up{job="vedette"}, "instance", "$1", "node", "(.+)"))
-          or (up{job=~"redis|redis-sentinel"} == 0 and scrape_duration_seconds{job=~"redis|redis-sentinel"} > 4.5)
+          redis_up{job=~"redis|redis-sentinel", cluster="mymaster"}
+          or (up{job=~"redis|redis-sentinel", cluster="mymaster"} == 0) + on (cluster, namespace, instance) group_left ()
+            max by (cluster, namespace, instance) (label_replace(vedette_node_up{job="vedette", cluster="mymaster"}, "instance", "$1", "node", "(.+)"))
+          or (up{job=~"redis|redis-sentinel", cluster="mymaster"} == 0 and scrape_duration_seconds{job=~"redis|redis-sentinel", cluster="mymaster"} > 4.5)
       - record: cluster:redis_write_failure:info
         expr: |-
-          group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette"}
-          or label_replace((label_replace(irate(redis_errors_total{job="redis", err="OOM"}[1m]) > 0, "cause", "maxmemory", "", ""))
-          and on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")
-          or ((label_replace((label_replace(redis_memory_used_bytes{job="redis"} - redis_mem_not_counted_for_eviction_bytes > (redis_memory_max_bytes > 0) and on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}, "cause", "maxmemory", "", "")
-          or label_replace(irate(redis_errors_total{job="redis", err="NOREPLICAS"}[1m]) > 0, "cause", "min-replicas", "", "")
-          or label_replace(irate(redis_errors_total{job="redis", err="MISCONF"}[1m]) > 0 or redis_aof_last_write_status{job="redis"} == 0, "cause", "persistence", "", ""))
-          and on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")
-          or label_replace(group by (cluster, namespace) (up{job="redis"})
-          unless on (cluster) redis:is_master == 1
-          unless on (cluster) (up{job="redis"} == 0 and on (cluster) redis_sentinel_master_status{job="redis-sentinel"} == 1)
-          unless on (cluster) vedette_available{job="vedette", check="writes"} == 1, "cause", "no-master", "", ""))
-          unless on (cluster) vedette_available{job="vedette", check="writes"}))
+          group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette", cluster="mymaster"}
+          or label_replace((label_replace(irate(redis_errors_total{job="redis", err="OOM", cluster="mymaster"}[1m]) > 0, "cause", "maxmemory", "", ""))
+          and on (cluster, namespace, instance) redis:is_master{cluster="mymaster"} == 1, "node", "$1", "instance", "(.+)")
+          or ((label_replace((label_replace(redis_memory_used_bytes{job="redis", cluster="mymaster"} - redis_mem_not_counted_for_eviction_bytes{cluster="mymaster"} > (redis_memory_max_bytes{cluster="mymaster"} > 0) and on (cluster, namespace, instance) redis_instance_info{maxmemory_policy="noeviction", cluster="mymaster"}, "cause", "maxmemory", "", "")
+          or label_replace(irate(redis_errors_total{job="redis", err="NOREPLICAS", cluster="mymaster"}[1m]) > 0, "cause", "min-replicas", "", "")
+          or label_replace(irate(redis_errors_total{job="redis", err="MISCONF", cluster="mymaster"}[1m]) > 0 or redis_aof_last_write_status{job="redis", cluster="mymaster"} == 0, "cause", "persistence", "", ""))
+          and on (cluster, namespace, instance) redis:is_master{cluster="mymaster"} == 1, "node", "$1", "instance", "(.+)")
+          or label_replace(group by (cluster, namespace) (up{job="redis", cluster="mymaster"})
+          unless on (cluster, namespace) redis:is_master{cluster="mymaster"} == 1
+          unless on (cluster, namespace) (up{job="redis", cluster="mymaster"} == 0 and on (cluster, namespace) redis_sentinel_master_status{job="redis-sentinel", cluster="mymaster"} == 1)
+          unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="mymaster"} == 1, "cause", "no-master", "", ""))
+          unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="mymaster"}))
       - record: cluster:redis_masters:count
-        expr: sum by (cluster) (redis:is_master)
+        expr: sum by (cluster, namespace) (redis:is_master{cluster="mymaster"})
       - record: cluster:redis_replicas:desired
         expr: |-
-          (sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job="vedette", kind="redis"}))
-            or count by (cluster) (up{job="redis"})) - 1
+          (sum by (cluster, namespace) (max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", kind="redis", cluster="mymaster"}))
+            or count by (cluster, namespace) (up{job="redis", cluster="mymaster"})) - 1
       - record: cluster:redis_sentinels:desired
         expr: |-
-          (sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job="vedette", kind="sentinel"}))
-            or count by (cluster) (up{job="redis-sentinel"}))
+          (sum by (cluster, namespace) (max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", kind="sentinel", cluster="mymaster"}))
+            or count by (cluster, namespace) (up{job="redis-sentinel", cluster="mymaster"}))
       - record: redis:replication_lag_bytes
         expr: |-
-          clamp_min(redis_master_repl_offset{job="redis"} - on (cluster, instance) group_right ()
-            redis_connected_slave_offset_bytes{job="redis"}, 0)
+          clamp_min(redis_master_repl_offset{job="redis", cluster="mymaster"} - on (cluster, namespace, instance) group_right ()
+            redis_connected_slave_offset_bytes{job="redis", cluster="mymaster"}, 0)
       - record: redis:replication_lag_seconds
-        expr: redis_connected_slave_lag_seconds{job="redis"}
+        expr: redis_connected_slave_lag_seconds{job="redis", cluster="mymaster"}
       - record: redis:memory_used:ratio
-        expr: redis_memory_used_bytes{job="redis"} / (redis_memory_max_bytes{job="redis"} > 0)
+        expr: redis_memory_used_bytes{job="redis", cluster="mymaster"} / (redis_memory_max_bytes{job="redis", cluster="mymaster"} > 0)
       - record: redis:keyspace_lookups:rate5m
-        expr: rate(redis_keyspace_hits_total{job="redis"}[5m]) + rate(redis_keyspace_misses_total{job="redis"}[5m])
+        expr: rate(redis_keyspace_hits_total{job="redis", cluster="mymaster"}[5m]) + rate(redis_keyspace_misses_total{job="redis", cluster="mymaster"}[5m])
       - record: redis:keyspace_hits:ratio_rate5m
-        expr: rate(redis_keyspace_hits_total{job="redis"}[5m]) / (redis:keyspace_lookups:rate5m > 0)
+        expr: rate(redis_keyspace_hits_total{job="redis", cluster="mymaster"}[5m]) / (redis:keyspace_lookups:rate5m{cluster="mymaster"} > 0)
       - record: cluster:redis_keyspace_hits:ratio_rate5m
-        expr: sum by (cluster) (rate(redis_keyspace_hits_total{job="redis"}[5m])) / (sum by (cluster) (redis:keyspace_lookups:rate5m) > 0)
+        expr: sum by (cluster, namespace) (rate(redis_keyspace_hits_total{job="redis", cluster="mymaster"}[5m])) / (sum by (cluster, namespace) (redis:keyspace_lookups:rate5m{cluster="mymaster"}) > 0)
       - record: redis:client_commands:rate1m
         expr: |-
-          (rate(redis_commands_processed_total{job="redis"}[1m]) and on (cluster, instance) redis:is_master == 1)
-          or (sum by (cluster, instance, job) (rate(redis_commands_total{job="redis", cmd!~"append|bitfield|bitop|blmove|blmpop|blpop|brpop|brpoplpush|bzmpop|bzpopmax|bzpopmin|copy|decr|decrby|del|expire|expireat|flushall|flushdb|function\\|delete|function\\|flush|function\\|load|function\\|restore|geoadd|georadius|georadiusbymember|geosearchstore|getdel|getex|getset|hdel|hincrby|hincrbyfloat|hmset|hset|hsetnx|incr|incrby|incrbyfloat|linsert|lmove|lmpop|lpop|lpush|lpushx|lrem|lset|ltrim|migrate|move|mset|msetnx|persist|pexpire|pexpireat|pfadd|pfdebug|pfmerge|psetex|rename|renamenx|restore|restore-asking|rpop|rpoplpush|rpush|rpushx|sadd|sdiffstore|set|setbit|setex|setnx|setrange|sinterstore|smove|sort|spop|srem|sunionstore|swapdb|unlink|xack|xadd|xautoclaim|xclaim|xdel|xgroup\\|create|xgroup\\|createconsumer|xgroup\\|delconsumer|xgroup\\|destroy|xgroup\\|setid|xreadgroup|xsetid|xtrim|zadd|zdiffstore|zincrby|zinterstore|zmpop|zpopmax|zpopmin|zrangestore|zrem|zremrangebylex|zremrangebyrank|zremrangebyscore|zunionstore|ardel|ardelrange|arinsert|armset|arring|arseek|arset|cluster\\|flushslot|delex|delifeq|hexpire|hexpireat|hgetdel|hgetex|hpersist|hpexpire|hpexpireat|hsetex|increx|msetex|trimslots|vadd|vrem|vsetattr|xackdel|xcfgset|xdelex|xidmprecord|xnack|multi|exec|select|ping|replconf|replconf\\|getack|publish|spublish|script\\|flush"}[1m]))
-            and on (cluster, instance) redis:is_master == 0)
+          (rate(redis_commands_processed_total{job="redis", cluster="mymaster"}[1m]) and on (cluster, namespace, instance) redis:is_master{cluster="mymaster"} == 1)
+          or (sum by (cluster, namespace, instance, job) (rate(redis_commands_total{job="redis", cmd!~"append|bitfield|bitop|blmove|blmpop|blpop|brpop|brpoplpush|bzmpop|bzpopmax|bzpopmin|copy|decr|decrby|del|expire|expireat|flushall|flushdb|function\\|delete|function\\|flush|function\\|load|function\\|restore|geoadd|georadius|georadiusbymember|geosearchstore|getdel|getex|getset|hdel|hincrby|hincrbyfloat|hmset|hset|hsetnx|incr|incrby|incrbyfloat|linsert|lmove|lmpop|lpop|lpush|lpushx|lrem|lset|ltrim|migrate|move|mset|msetnx|persist|pexpire|pexpireat|pfadd|pfdebug|pfmerge|psetex|rename|renamenx|restore|restore-asking|rpop|rpoplpush|rpush|rpushx|sadd|sdiffstore|set|setbit|setex|setnx|setrange|sinterstore|smove|sort|spop|srem|sunionstore|swapdb|unlink|xack|xadd|xautoclaim|xclaim|xdel|xgroup\\|create|xgroup\\|createconsumer|xgroup\\|delconsumer|xgroup\\|destroy|xgroup\\|setid|xreadgroup|xsetid|xtrim|zadd|zdiffstore|zincrby|zinterstore|zmpop|zpopmax|zpopmin|zrangestore|zrem|zremrangebylex|zremrangebyrank|zremrangebyscore|zunionstore|ardel|ardelrange|arinsert|armset|arring|arseek|arset|cluster\\|flushslot|delex|delifeq|hexpire|hexpireat|hgetdel|hgetex|hpersist|hpexpire|hpexpireat|hsetex|increx|msetex|trimslots|vadd|vrem|vsetattr|xackdel|xcfgset|xdelex|xidmprecord|xnack|multi|exec|select|ping|replconf|replconf\\|getack|publish|spublish|script\\|flush", cluster="mymaster"}[1m]))
+            and on (cluster, namespace, instance) redis:is_master{cluster="mymaster"} == 0)
       - record: cluster:redis_client_commands:rate1m
-        expr: sum by (cluster) (redis:client_commands:rate1m)
+        expr: sum by (cluster, namespace) (redis:client_commands:rate1m{cluster="mymaster"})
       - alert: RedisWritesFailing
         expr: |-
-          group by (cluster, namespace) (cluster:redis_write_failure:info)
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisWritesFailing", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_available{job="vedette", check="writes"} or redis:is_master == 1))
+          group by (cluster, namespace) (cluster:redis_write_failure:info{cluster="mymaster"})
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisWritesFailing", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_available{job="vedette", check="writes", cluster="mymaster"} or redis:is_master{cluster="mymaster"} == 1))
         for: 10s
         labels:
           severity: critical
         annotations:
-          summary: "Writes to {{ $labels.cluster }} are failing{{ with printf \"cluster:redis_write_failure:info{cluster=%q}\" $labels.cluster | query }}{{ $node := . | first | label \"node\" }}{{ $cause := . | first | label \"cause\" }}: {{ if eq $cause \"no-master\" }}no node is master{{ end }}{{ if eq $cause \"down\" }}the master {{ $node }} is down{{ end }}{{ if eq $cause \"unresponsive\" }}the master {{ $node }} is not responding{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='busy'}\" $labels.cluster $node | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the likely client is {{ . }}{{ end }}{{ end }}{{ end }}{{ if eq $cause \"maxmemory\" }}{{ $node }} has reached maxmemory{{ range printf \"redis_memory_max_bytes{cluster=%q, instance=%q} > 0\" $labels.cluster $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ range $index, $each := printf \"vedette_memory_culprit_bytes{cluster=%q}\" $labels.cluster | query | sortByLabel \"rank\" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label \"grew_in\" $each }}{{ label \"culprit\" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label \"culprit\" $each }}{{ end }}{{ end }}{{ end }}{{ if eq $cause \"min-replicas\" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause \"persistence\" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause \"read-only\" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause \"loading\" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause \"busy\" }}{{ $node }} is busy running a script{{ end }}{{ end }}"
+          summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, namespace=%q, instance=%q} > 0" $labels.cluster $labels.namespace $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
           description: The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisWritesFailing.md
       - alert: RedisEndpointFailing
         expr: |-
-          group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette"})
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEndpointFailing", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_available{job="vedette", check="endpoints"}))
+          group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette", cluster="mymaster"})
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEndpointFailing", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_available{job="vedette", check="endpoints", cluster="mymaster"}))
         for: 10s
         labels:
           severity: critical
         annotations:
-          summary: "Some clients of {{ $labels.cluster }} cannot write{{ with printf \"vedette_endpoint_failure{cluster=%q}\" $labels.cluster | query }}: {{ . | first | label \"kind\" }} {{ . | first | label \"address\" }} {{ if eq (. | first | label \"cause\") \"maxclients\" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='clients'}\" $labels.cluster $labels.node | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the largest client is {{ . }}{{ end }}{{ end }}"
+          summary: 'Some clients of {{ $labels.cluster }} cannot write{{ with printf "vedette_endpoint_failure{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}: {{ . | first | label "kind" }} {{ . | first | label "address" }} {{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
           description: The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEndpointFailing.md
       - alert: RedisNoMaster
         expr: |-
-          group by (cluster, namespace) (up{job="redis"})
-          unless on (cluster) redis:is_master == 1
-          unless on (cluster) (up{job="redis"} == 0 and on (cluster) redis_sentinel_master_status{job="redis-sentinel"} == 1)
-          unless on (cluster) vedette_available{job="vedette", check="writes"} == 1
+          group by (cluster, namespace) (up{job="redis", cluster="mymaster"})
+          unless on (cluster, namespace) redis:is_master{cluster="mymaster"} == 1
+          unless on (cluster, namespace) (up{job="redis", cluster="mymaster"} == 0 and on (cluster, namespace) redis_sentinel_master_status{job="redis-sentinel", cluster="mymaster"} == 1)
+          unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="mymaster"} == 1
         for: 30s
         labels:
           severity: critical
@@ -98,9 +98,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNoMaster.md
       - alert: RedisMultipleMasters
         expr: |-
-          count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMultipleMasters", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis:is_master))
+          count by (cluster, namespace) (redis_instance_info{job="redis", role="master", cluster="mymaster"}) > 1
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMultipleMasters", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (redis:is_master{cluster="mymaster"}))
         for: 30s
         labels:
           severity: critical
@@ -110,11 +110,11 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMultipleMasters.md
       - alert: RedisSentinelQuorumLost
         expr: |-
-          max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0
-          or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel"}) < 2
-            unless on (cluster) redis_sentinel_master_ckquorum_status{job="redis-sentinel"} == 1)
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelQuorumLost", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis:node_up{job="redis-sentinel"}))
+          max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="mymaster"}) == 0
+          or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="mymaster"}) < 2
+            unless on (cluster, namespace) redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="mymaster"} == 1)
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelQuorumLost", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="mymaster"}))
         for: 30s
         labels:
           severity: critical
@@ -124,9 +124,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelQuorumLost.md
       - alert: RedisSentinelsDisagree
         expr: |-
-          count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelsDisagree", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis_sentinel_master_status{job="redis-sentinel"}))
+          count by (cluster, namespace) (count by (cluster, namespace, master_address) (redis_sentinel_master_status{job="redis-sentinel", cluster="mymaster"})) > 1
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelsDisagree", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (redis_sentinel_master_status{job="redis-sentinel", cluster="mymaster"}))
         for: 30s
         labels:
           severity: critical
@@ -136,11 +136,11 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelsDisagree.md
       - alert: RedisPersistenceFailing
         expr: |-
-          redis_rdb_last_bgsave_status{job="redis"} == 0
-          or redis_aof_last_write_status{job="redis"} == 0
-          or redis_aof_last_bgrewrite_status{job="redis"} == 0
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisPersistenceFailing", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          redis_rdb_last_bgsave_status{job="redis", cluster="mymaster"} == 0
+          or redis_aof_last_write_status{job="redis", cluster="mymaster"} == 0
+          or redis_aof_last_bgrewrite_status{job="redis", cluster="mymaster"} == 0
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisPersistenceFailing", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 30s
         labels:
           severity: critical
@@ -151,10 +151,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisPersistenceFailing.md
       - alert: RedisHostDown
         expr: |-
-          group by (cluster, namespace, host) (up{job="vedette", host!=""} == 0
-          and on (cluster, host) redis:node_up{job="redis-sentinel"} == 0)
-          or on (cluster, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisHostDown", alertstate="firing"})
-            and on (cluster, host) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, host) (redis:node_up{job="redis-sentinel"}))
+          group by (cluster, namespace, host) (up{job="vedette", host!="", cluster="mymaster"} == 0
+          and on (cluster, namespace, host) redis:node_up{job="redis-sentinel", cluster="mymaster"} == 0)
+          or on (cluster, namespace, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisHostDown", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, host) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, host) (redis:node_up{job="redis-sentinel", cluster="mymaster"}))
         for: 45s
         labels:
           severity: warning
@@ -164,10 +164,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisHostDown.md
       - alert: RedisNodeDown
         expr: |-
-          redis:node_up{job="redis"} == 0
-          unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisNodeDown", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis:node_up))
+          redis:node_up{job="redis", cluster="mymaster"} == 0
+          unless on (cluster, namespace, instance) label_replace(vedette_node_desired_up{job="vedette", cluster="mymaster"} == 0, "instance", "$1", "node", "(.+)")
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisNodeDown", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis:node_up{cluster="mymaster"}))
         for: 1m
         labels:
           severity: warning
@@ -178,10 +178,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNodeDown.md
       - alert: RedisSentinelDown
         expr: |-
-          redis:node_up{job="redis-sentinel"} == 0
-          unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelDown", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis:node_up))
+          redis:node_up{job="redis-sentinel", cluster="mymaster"} == 0
+          unless on (cluster, namespace, instance) label_replace(vedette_node_desired_up{job="vedette", cluster="mymaster"} == 0, "instance", "$1", "node", "(.+)")
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelDown", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis:node_up{cluster="mymaster"}))
         for: 1m
         labels:
           severity: warning
@@ -192,8 +192,8 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelDown.md
       - alert: RedisExporterDown
         expr: |-
-          up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0
-          unless on (cluster, host) up{job="vedette", host!=""} == 0
+          up{job=~"redis|redis-sentinel", cluster="mymaster"} == 0 unless on (cluster, namespace, instance) redis:node_up{cluster="mymaster"} == 0
+          unless on (cluster, namespace, host) up{job="vedette", host!="", cluster="mymaster"} == 0
         for: 1m
         labels:
           severity: warning
@@ -203,9 +203,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisExporterDown.md
       - alert: RedisReplicaLinkDown
         expr: |-
-          redis_master_link_up{job="redis"} == 0
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkDown", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          redis_master_link_up{job="redis", cluster="mymaster"} == 0
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkDown", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 1m
         labels:
           severity: warning
@@ -216,10 +216,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaLinkDown.md
       - alert: RedisReplicasMissing
         expr: |-
-          (redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:desired)
-          and on (cluster, instance) redis:is_master == 1
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicasMissing", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          (redis_connected_slaves{job="redis", cluster="mymaster"} < on (cluster, namespace) group_left () cluster:redis_replicas:desired{cluster="mymaster"})
+          and on (cluster, namespace, instance) redis:is_master{cluster="mymaster"} == 1
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicasMissing", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 2m
         labels:
           severity: warning
@@ -229,9 +229,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicasMissing.md
       - alert: RedisReplicationLag
         expr: |-
-          redis:replication_lag_bytes > 10000000
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicationLag", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          redis:replication_lag_bytes{cluster="mymaster"} > 10000000
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicationLag", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 2m
         labels:
           severity: warning
@@ -242,9 +242,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicationLag.md
       - alert: RedisReplicaUnresponsive
         expr: |-
-          redis:replication_lag_seconds > 10
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaUnresponsive", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          redis:replication_lag_seconds{cluster="mymaster"} > 10
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaUnresponsive", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 1m
         labels:
           severity: warning
@@ -255,10 +255,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaUnresponsive.md
       - alert: RedisFullResyncs
         expr: |-
-          increase(redis_replica_resyncs_full{job="redis"}[15m]) > 2 * 3
-          and redis_replica_resyncs_full{job="redis"} > 2 * 3
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFullResyncs", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          increase(redis_replica_resyncs_full{job="redis", cluster="mymaster"}[15m]) > 2 * 3
+          and redis_replica_resyncs_full{job="redis", cluster="mymaster"} > 2 * 3
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFullResyncs", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         labels:
           severity: warning
         annotations:
@@ -267,10 +267,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFullResyncs.md
       - alert: RedisReplicaLinkFlapping
         expr: |-
-          increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > 2 * 3
-          unless on (cluster) resets(redis_uptime_in_seconds{job="redis"}[15m]) > 0
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkFlapping", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          increase(redis_replica_partial_resync_accepted{job="redis", cluster="mymaster"}[15m]) > 2 * 3
+          unless on (cluster, namespace) resets(redis_uptime_in_seconds{job="redis", cluster="mymaster"}[15m]) > 0
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkFlapping", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         labels:
           severity: warning
         annotations:
@@ -279,10 +279,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaLinkFlapping.md
       - alert: RedisSentinelPeersLost
         expr: |-
-          redis_sentinel_master_ok_sentinels{job="redis-sentinel"}
-          < on (cluster) group_left () cluster:redis_sentinels:desired
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelPeersLost", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          redis_sentinel_master_ok_sentinels{job="redis-sentinel", cluster="mymaster"}
+          < on (cluster, namespace) group_left () cluster:redis_sentinels:desired{cluster="mymaster"}
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelPeersLost", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 2m
         labels:
           severity: warning
@@ -292,46 +292,46 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelPeersLost.md
       - alert: RedisMemoryHigh
         expr: |-
-          redis:memory_used:ratio > 0.9
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryHigh", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          redis:memory_used:ratio{cluster="mymaster"} > 0.9
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryHigh", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
+          summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
           description: At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what uses the memory, and what to do.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMemoryHigh.md
       - alert: RedisMemoryFillingUp
         expr: |-
-          min by (cluster, namespace) (vedette_memory_until_full_seconds{job="vedette"}) < 14400
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryFillingUp", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          min by (cluster, namespace) (vedette_memory_until_full_seconds{job="vedette", cluster="mymaster"}) < 14400
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryFillingUp", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: the memory of {{ $labels.cluster }} will be full in {{ $value | humanizeDuration }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}
+          summary: the memory of {{ $labels.cluster }} will be full in {{ $value | humanizeDuration }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}
           description: The master's memory grows steadily. At maxmemory, it evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what grows, and what to do.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMemoryFillingUp.md
       - alert: RedisEvicting
         expr: |-
-          rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEvicting", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          rate(redis_evicted_keys_total{job="redis", cluster="mymaster"}[5m]) > 0
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEvicting", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
+          summary: '{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
           description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss: run `vedette top` to see what uses the memory. For a cache, it is expected: set `profile: cache`, which disables this alert."
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEvicting.md
       - alert: RedisLowHitRate
         expr: |-
-          redis:keyspace_hits:ratio_rate5m < 0.8 and redis:keyspace_lookups:rate5m > 10
-          unless on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLowHitRate", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          redis:keyspace_hits:ratio_rate5m{cluster="mymaster"} < 0.8 and redis:keyspace_lookups:rate5m{cluster="mymaster"} > 10
+          unless on (cluster, namespace, instance) redis_instance_info{maxmemory_policy="noeviction", cluster="mymaster"}
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLowHitRate", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 15m
         labels:
           severity: warning
@@ -341,61 +341,61 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisLowHitRate.md
       - alert: RedisMainThreadBusy
         expr: |-
-          group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="busy"})
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMainThreadBusy", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="busy", cluster="mymaster"})
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMainThreadBusy", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy{{ with printf "vedette_master_condition{cluster=%q, node=%q, condition='busy'}" $labels.cluster $labels.node | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
+          summary: the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
           description: The master runs one command at a time and has almost no capacity left, so all clients wait. A failover does not help. Run `vedette status` to see the commands and how to find their client.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMainThreadBusy.md
       - alert: RedisLatencyHigh
         expr: |-
-          group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="latency"})
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLatencyHigh", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="latency", cluster="mymaster"})
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLatencyHigh", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: requests to {{ $labels.node }} in {{ $labels.cluster }} are slow{{ with printf "vedette_master_condition{cluster=%q, node=%q, condition='latency'}" $labels.cluster $labels.node | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
+          summary: requests to {{ $labels.node }} in {{ $labels.cluster }} are slow{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "latency" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
           description: Requests wait behind other work on the master's main thread. Run `vedette status` to see the commands and how to find their client.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisLatencyHigh.md
       - alert: RedisClientsHigh
         expr: |-
-          max by (cluster, instance) (redis_connected_clients{job="redis"})
-          / max by (cluster, instance) (redis_config_maxclients{job="redis"} or label_replace(vedette_max_clients{job="vedette"}, "instance", "$1", "node", "(.+)")) > 0.8
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsHigh", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          max by (cluster, namespace, instance) (redis_connected_clients{job="redis", cluster="mymaster"})
+          / max by (cluster, namespace, instance) (redis_config_maxclients{job="redis", cluster="mymaster"} or label_replace(vedette_max_clients{job="vedette", cluster="mymaster"}, "instance", "$1", "node", "(.+)")) > 0.8
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsHigh", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         for: 5m
         labels:
           severity: warning
           node: "{{ $labels.instance }}"
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='clients'}\" $labels.cluster $labels.instance | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the largest client is {{ . }}{{ end }}{{ end }}"
+          summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
           description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsHigh.md
       - alert: RedisClientsRejected
         expr: |-
-          increase(redis_rejected_connections_total{job="redis"}[5m]) > 0
-          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsRejected", alertstate="firing"})
-            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
+          increase(redis_rejected_connections_total{job="redis", cluster="mymaster"}[5m]) > 0
+          or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsRejected", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
         labels:
           severity: warning
           node: "{{ $labels.instance }}"
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} has recently rejected connections{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='clients'}\" $labels.cluster $labels.instance | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the largest client is {{ . }}{{ end }}{{ end }}"
+          summary: '{{ $labels.instance }} of {{ $labels.cluster }} has recently rejected connections{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
           description: The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsRejected.md
       - alert: RedisFailoverHappened
         expr: |-
-          max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[10m]))) > 0
-          or max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover"}) < 600
-          or (max by (cluster) (changes(redis_sentinel_master_config_epoch{job="redis-sentinel"}[10m])) > 0
-            or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job="redis-sentinel"}[10m]))) > 1)
-            unless on (cluster) up{job="vedette"} == 1
+          max by (cluster, namespace) (sum by (cluster, namespace, host) (increase(vedette_failovers_total{job="vedette", cluster="mymaster"}[10m]))) > 0
+          or max by (cluster, namespace) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover", cluster="mymaster"}) < 600
+          or (max by (cluster, namespace) (changes(redis_sentinel_master_config_epoch{job="redis-sentinel", cluster="mymaster"}[10m])) > 0
+            or count by (cluster, namespace) (count by (cluster, namespace, master_address) (count_over_time(redis_sentinel_master_status{job="redis-sentinel", cluster="mymaster"}[10m]))) > 1)
+            unless on (cluster, namespace) up{job="vedette", cluster="mymaster"} == 1
         for: 30s
         labels:
           severity: info
@@ -405,9 +405,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFailoverHappened.md
       - alert: RedisFailoverStorm
         expr: |-
-          round(max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[1h])))) >= 3
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFailoverStorm", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          round(max by (cluster, namespace) (sum by (cluster, namespace, host) (increase(vedette_failovers_total{job="vedette", cluster="mymaster"}[1h])))) >= 3
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFailoverStorm", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         labels:
           severity: critical
         annotations:
@@ -416,8 +416,8 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFailoverStorm.md
       - alert: RedisNodeRestarted
         expr: |-
-          redis_uptime_in_seconds < 300
-          and redis_uptime_in_seconds < max_over_time(redis_uptime_in_seconds[1h])
+          redis_uptime_in_seconds{cluster="mymaster"} < 300
+          and redis_uptime_in_seconds{cluster="mymaster"} < max_over_time(redis_uptime_in_seconds{cluster="mymaster"}[1h])
         labels:
           severity: info
         annotations:
@@ -426,9 +426,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNodeRestarted.md
       - alert: VedetteWritesDropped
         expr: |-
-          max by (cluster, id, kind, node, amount) (vedette_incident{job="vedette", kind="lost-writes"}) > 0
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteWritesDropped", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          max by (cluster, namespace, id, kind, node, amount) (vedette_incident{job="vedette", kind="lost-writes", cluster="mymaster"}) > 0
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteWritesDropped", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         labels:
           severity: warning
         annotations:
@@ -437,9 +437,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteWritesDropped.md
       - alert: VedetteKeyCountDrop
         expr: |-
-          max by (cluster, id, amount) (vedette_incident{job="vedette", kind="mass-deletion"}) > 0
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteKeyCountDrop", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          max by (cluster, namespace, id, amount) (vedette_incident{job="vedette", kind="mass-deletion", cluster="mymaster"}) > 0
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteKeyCountDrop", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         labels:
           severity: warning
         annotations:
@@ -448,9 +448,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteKeyCountDrop.md
       - alert: VedetteBackupFailed
         expr: |-
-          max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED"} > 0 or vedette_incident{job="vedette", kind="archive-damage"} > 0)
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          max by (cluster, namespace) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED", cluster="mymaster"} > 0 or vedette_incident{job="vedette", kind="archive-damage", cluster="mymaster"} > 0)
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         for: 1m
         labels:
           severity: warning
@@ -460,9 +460,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupFailed.md
       - alert: VedetteBackupOld
         expr: |-
-          time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="mymaster"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="mymaster"})
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         for: 5m
         labels:
           severity: warning
@@ -472,10 +472,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupOld.md
       - alert: VedetteMemoryLow
         expr: |-
-          min by (cluster, host) (vedette_host_memory_available_bytes{job="vedette"}
-            / vedette_host_memory_total_bytes{job="vedette"}) < 0.1
-          or on (cluster, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteMemoryLow", alertstate="firing"})
-            and on (cluster, host) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, host) (up{job="vedette"} == 1))
+          min by (cluster, namespace, host) (vedette_host_memory_available_bytes{job="vedette", cluster="mymaster"}
+            / vedette_host_memory_total_bytes{job="vedette", cluster="mymaster"}) < 0.1
+          or on (cluster, namespace, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteMemoryLow", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace, host) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, host) (up{job="vedette", cluster="mymaster"} == 1))
         for: 5m
         labels:
           severity: warning
@@ -485,9 +485,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteMemoryLow.md
       - alert: VedetteCertificateExpires
         expr: |-
-          max by (cluster, node) (vedette_findings{job="vedette", code=~"CERTIFICATE_EXPIRES|CERTIFICATE_RENEWAL_FAILED"}) > 0
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteCertificateExpires", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          max by (cluster, namespace, node) (vedette_findings{job="vedette", code=~"CERTIFICATE_EXPIRES|CERTIFICATE_RENEWAL_FAILED", cluster="mymaster"}) > 0
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteCertificateExpires", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         for: 1m
         labels:
           severity: warning
@@ -497,9 +497,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteCertificateExpires.md
       - alert: VedetteAlertsUndelivered
         expr: |-
-          max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteAlertsUndelivered", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          max by (cluster, namespace) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED", cluster="mymaster"}) > 0
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteAlertsUndelivered", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         labels:
           severity: warning
         annotations:
@@ -507,7 +507,7 @@ groups:
           description: Alertmanager could not deliver a notification. Run `vedette status` to see the receiver and the error, and `vedette alerts --test` to test all receivers.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteAlertsUndelivered.md
       - alert: VedetteSupervisorDown
-        expr: up{job="vedette"} == 0
+        expr: up{job="vedette", cluster="mymaster"} == 0
         for: 1m
         labels:
           severity: warning
@@ -517,9 +517,9 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteSupervisorDown.md
       - alert: VedetteFindingError
         expr: |-
-          max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteFindingError", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error", cluster="mymaster"}) > 0
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteFindingError", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         for: 2m
         labels:
           severity: critical
@@ -529,18 +529,18 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteFindingError.md
       - alert: VedetteLossUnknown
         expr: |-
-          max by (cluster, id) (vedette_incident_notice{job="vedette"}) > 0
-          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteLossUnknown", alertstate="firing"})
-            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+          max by (cluster, namespace, id) (vedette_incident_notice{job="vedette", cluster="mymaster"}) > 0
+          or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteLossUnknown", alertstate="firing", cluster="mymaster"})
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
         for: 30s
         labels:
           severity: info
         annotations:
-          summary: '{{ $labels.cluster }}: {{ with printf "vedette_incident_notice{cluster=%q, id=%q}" $labels.cluster $labels.id | query }}{{ . | first | label "text" }}{{ else }}it is unknown whether writes were lost{{ end }}'
+          summary: '{{ $labels.cluster }}: {{ with printf "vedette_incident_notice{cluster=%q, namespace=%q, id=%q}" $labels.cluster $labels.namespace $labels.id | query }}{{ . | first | label "text" }}{{ else }}it is unknown whether writes were lost{{ end }}'
           description: Nothing proves a loss, or rules one out. Run `vedette history --incidents` for the current evidence. This notification is sent once, and needs no acknowledgment.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteLossUnknown.md
       - alert: VedetteNodeStopped
-        expr: max by (cluster, node) (vedette_node_desired_up{job="vedette"}) == 0
+        expr: max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", cluster="mymaster"}) == 0
         for: 1m
         labels:
           severity: info
@@ -549,7 +549,7 @@ groups:
           description: This alert does not page. The node stays stopped until you run `vedette start NODE` or `vedette up`. Until then, the cluster tolerates fewer failures.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteNodeStopped.md
       - alert: VedetteMasterMoved
-        expr: max by (cluster, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover"}) < 600
+        expr: max by (cluster, namespace, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover", cluster="mymaster"}) < 600
         labels:
           severity: info
         annotations:
@@ -559,7 +559,7 @@ groups:
   - name: vedette-test
     rules:
       - alert: VedetteTest
-        expr: vedette_test_alert{job="vedette"} == 1
+        expr: vedette_test_alert{job="vedette", cluster="mymaster"} == 1
         labels:
           severity: info
         annotations:

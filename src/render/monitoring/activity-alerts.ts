@@ -1,4 +1,5 @@
 import type { AlertTemplate } from "./alert-template.ts";
+import { buildAnnotationQuery } from "./annotation-query.ts";
 
 /** The values of the `condition` label of `vedette_master_condition`. */
 type ActivityCondition = "busy" | "latency" | "clients";
@@ -13,9 +14,9 @@ export function buildCulpritTemplate(
   condition: ActivityCondition,
   node: "$labels.node" | "$labels.instance" | "$node",
 ): string {
-  const series = `vedette_master_condition{cluster=%q, node=%q, condition='${condition}'}`;
+  const query = buildAnnotationQuery("vedette_master_condition", { node, condition: `"${condition}"` });
   return (
-    `{{ with printf "${series}" $labels.cluster ${node} | query }}` +
+    `{{ with ${query} }}` +
     '{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}' +
     `{{ with . | first | label "client" }}; ${condition === "clients" ? "the largest" : "the likely"} client is {{ . }}{{ end }}` +
     "{{ end }}"
@@ -23,7 +24,7 @@ export function buildCulpritTemplate(
 }
 
 const selectCondition = (condition: ActivityCondition) => () =>
-  `group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="${condition}"})`;
+  `group by (cluster, node) (vedette_master_condition{job="vedette", condition="${condition}"})`;
 
 /** The alerts about an overloaded master. The supervisor decides, so that they agree with `vedette status`. */
 export const ACTIVITY_ALERTS = {

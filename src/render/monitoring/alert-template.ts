@@ -2,7 +2,8 @@ import type { PromqlRangeWindows } from "./rule-timing.ts";
 
 /**
  * The PromQL expression and annotations of an alert. Its threshold and duration come from the alert's
- * settings.
+ * settings. Write the expression for any cluster, and keep `cluster` in each aggregation: `scopePromql` adds the
+ * matchers and `namespace`. An annotation queries through `buildAnnotationQuery`.
  */
 export interface AlertTemplate {
   expr: (params: AlertTemplateParams) => string;

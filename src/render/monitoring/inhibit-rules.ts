@@ -4,8 +4,7 @@ import type { AlertName } from "../../config/settings/alert-defaults.ts";
 /**
  * An Alertmanager inhibition rule: while a source alert fires, its consequences send no notification.
  *
- * A source must have a shorter `for` duration than its targets. On Kubernetes, both must keep the `namespace`
- * label, because the Prometheus Operator restricts each rule to the namespace that defines it.
+ * A source must have a shorter `for` duration than its targets.
  */
 export interface InhibitRule {
   source: LabelPatterns;
@@ -17,8 +16,9 @@ export interface InhibitRule {
 /** Maps label names to the regular expressions that their values must match. */
 type LabelPatterns = Readonly<Record<string, string>>;
 
-const SAME_CLUSTER = ["cluster"];
-const SAME_NODE = ["cluster", "node"];
+/** Alertmanager treats a label that both alerts lack as equal, as `namespace` outside Kubernetes. */
+const SAME_CLUSTER = ["cluster", "namespace"];
+const SAME_NODE = [...SAME_CLUSTER, "node"];
 
 const matchAlerts = (...names: AlertName[]): LabelPatterns => ({ alertname: names.join("|") });
 
@@ -122,7 +122,7 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
   {
     source: matchAlerts("RedisHostDown"),
     target: matchAlerts("RedisNodeDown", "RedisSentinelDown", "VedetteSupervisorDown"),
-    equal: ["cluster", "host"],
+    equal: [...SAME_CLUSTER, "host"],
   },
   {
     source: matchAlerts("RedisHostDown", "RedisWritesFailing", "RedisNoMaster"),

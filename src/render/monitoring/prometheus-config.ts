@@ -12,6 +12,7 @@ import { buildAlertRules, type AlertRule } from "./alert-rules.ts";
 import { HEARTBEAT_ALERT_NAME, TEST_ALERT_NAME } from "./alertmanager-config.ts";
 import { ALERTMANAGER_USER } from "./monitoring-args.ts";
 import { keepFiringWithoutData } from "./missing-data.ts";
+import { scopeRule } from "./promql-scope.ts";
 import { buildRecordingRules } from "./recording-rules.ts";
 import { formatPromDuration, getScrapeIntervalMs, getScrapeTimeoutMs } from "./rule-timing.ts";
 
@@ -149,8 +150,9 @@ function createHostJobs(topology: Topology, monitoring: MonitoringSettings, targ
  */
 export const ALERT_GROUP = "redis-alerts";
 
-/** Renders Prometheus's `rules.yml`, which contains the recording rules and alerting rules. */
+/** Renders Prometheus's `rules.yml`, which contains the recording rules and alerting rules of this cluster alone. */
 export function renderPrometheusRules(topology: Topology, monitoring: MonitoringSettings): string {
+  const scope = { cluster: topology.name };
   return toYamlWithHeader({
     groups: [
       {
@@ -163,9 +165,9 @@ export function renderPrometheusRules(topology: Topology, monitoring: Monitoring
             toPrometheusAlertRule(rule, getRunbookUrl(monitoring, rule.alert)),
           ),
           ...(monitoring.alertmanager?.heartbeatFile == null ? [] : [HEARTBEAT_RULE]),
-        ],
+        ].map((rule) => scopeRule(rule, scope)),
       },
-      { name: "vedette-test", rules: [buildTestAlertRule(monitoring)] },
+      { name: "vedette-test", rules: [scopeRule(buildTestAlertRule(monitoring), scope)] },
     ],
   });
 }

@@ -1,6 +1,7 @@
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import { ACTIVITY_ALERTS, buildCulpritTemplate } from "./activity-alerts.ts";
 import type { AlertTemplate } from "./alert-template.ts";
+import { buildAnnotationQuery } from "./annotation-query.ts";
 import { MEMORY_CAUSE_TEMPLATE } from "./memory-cause.ts";
 import { buildMaxClientsExpr } from "./recording-rules.ts";
 import { NO_MASTER_EXPR, WRITE_FAILURE_SERIES, WRITE_FAILURE_SUMMARY } from "./write-failure-rules.ts";
@@ -29,16 +30,16 @@ const CKQUORUM_STATUS = 'redis_sentinel_master_ckquorum_status{job="redis-sentin
 /** The alert templates that are based on metrics from Redis nodes and Sentinels. */
 export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTemplate> = {
   RedisWritesFailing: {
-    expr: () => `group by (cluster, namespace) (${WRITE_FAILURE_SERIES})`,
+    expr: () => `group by (cluster) (${WRITE_FAILURE_SERIES})`,
     summary: WRITE_FAILURE_SUMMARY,
     description:
       "The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.",
   },
   RedisEndpointFailing: {
-    expr: () => 'group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette"})',
+    expr: () => 'group by (cluster, node) (vedette_endpoint_failure{job="vedette"})',
     summary:
       "Some clients of {{ $labels.cluster }} cannot write" +
-      '{{ with printf "vedette_endpoint_failure{cluster=%q}" $labels.cluster | query }}' +
+      `{{ with ${buildAnnotationQuery("vedette_endpoint_failure")} }}` +
       ': {{ . | first | label "kind" }} {{ . | first | label "address" }} ' +
       '{{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}' +
       buildCulpritTemplate("clients", "$labels.node"),
@@ -52,7 +53,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "No reachable node reports the master role, and the Sentinels have not promoted a replica. Run `vedette status` to see what prevents the failover.",
   },
   RedisMultipleMasters: {
-    expr: () => 'count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1',
+    expr: () => 'count by (cluster) (redis_instance_info{job="redis", role="master"}) > 1',
     summary: "{{ $labels.cluster }} has {{ $value }} masters: writes to all but one of them will be lost",
     description:
       "More than one node has reported the master role for longer than a failover takes. The Sentinels demote the old master as soon as they can reach it. Run `vedette sentinel-status`.",
@@ -61,8 +62,8 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     // Use the best result, because one partitioned Sentinel reports NOQUORUM while the others are healthy.
     // The second condition covers the case in which no Sentinel is left to report.
     expr: ({ majority: majorityCount }) =>
-      `max by (cluster, namespace) (${CKQUORUM_STATUS}) == 0\n` +
-      `or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel"}) < ${majorityCount}\n` +
+      `max by (cluster) (${CKQUORUM_STATUS}) == 0\n` +
+      `or (sum by (cluster) (redis:node_up{job="redis-sentinel"}) < ${majorityCount}\n` +
       `  unless on (cluster) ${CKQUORUM_STATUS} == 1)`,
     summary: "failover of {{ $labels.cluster }} is unavailable: the Sentinels have lost quorum",
     description:
@@ -88,7 +89,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
   RedisHostDown: {
     // The lead supervisor still reaches the Sentinel if only the host's supervisor is down.
     expr: () =>
-      `group by (cluster, namespace, host) (${UNSCRAPED_HOSTS_EXPR}\n` +
+      `group by (cluster, host) (${UNSCRAPED_HOSTS_EXPR}\n` +
       'and on (cluster, host) redis:node_up{job="redis-sentinel"} == 0)',
     summary: "host {{ $labels.host }} of {{ $labels.cluster }} is not responding",
     description:
@@ -184,7 +185,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
   RedisMemoryFillingUp: {
     // Without the node's label, a failover does not page again.
     expr: ({ threshold }) =>
-      `min by (cluster, namespace) (vedette_memory_until_full_seconds{job="vedette"}) < ${threshold}`,
+      `min by (cluster) (vedette_memory_until_full_seconds{job="vedette"}) < ${threshold}`,
     summary: `the memory of {{ $labels.cluster }} will be full in {{ $value | humanizeDuration }}${MEMORY_CAUSE_TEMPLATE}`,
     description:
       "The master's memory grows steadily. At maxmemory, it evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what grows, and what to do.",

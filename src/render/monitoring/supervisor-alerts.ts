@@ -1,5 +1,6 @@
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import type { AlertTemplate } from "./alert-template.ts";
+import { buildAnnotationQuery } from "./annotation-query.ts";
 
 const LAST_BACKUP = 'max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"})';
 const BACKUP_PERIOD = 'max by (cluster) (vedette_backup_period_seconds{job="vedette"})';
@@ -25,7 +26,8 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
     expr: () => 'max by (cluster, id) (vedette_incident_notice{job="vedette"}) > 0',
     // As a label of the alert, a text that gains a safety copy would notify again.
     summary:
-      '{{ $labels.cluster }}: {{ with printf "vedette_incident_notice{cluster=%q, id=%q}" $labels.cluster $labels.id | query }}{{ . | first | label "text" }}{{ else }}it is unknown whether writes were lost{{ end }}',
+      `{{ $labels.cluster }}: {{ with ${buildAnnotationQuery("vedette_incident_notice", { id: "$labels.id" })} }}` +
+      '{{ . | first | label "text" }}{{ else }}it is unknown whether writes were lost{{ end }}',
     description:
       "Nothing proves a loss, or rules one out. Run `vedette history --incidents` for the current evidence. This notification is sent once, and needs no acknowledgment.",
   },
@@ -104,8 +106,7 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
       "An operator ran a switchover or stopped the master node. Run `vedette history` to see all master changes and who requested them.",
   },
   VedetteFindingError: {
-    expr: () =>
-      'max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0',
+    expr: () => 'max by (cluster, code, node) (vedette_findings{job="vedette", severity="error"}) > 0',
     summary: "{{ $labels.cluster }}: {{ $labels.code }} {{ $labels.node }}",
     description:
       "The supervisor reports a finding with severity error. Run `vedette status` to see the details and how to fix it.",

@@ -1,4 +1,5 @@
 import { buildCulpritTemplate } from "./activity-alerts.ts";
+import { buildAnnotationQuery } from "./annotation-query.ts";
 import { MEMORY_CAUSE_TEMPLATE } from "./memory-cause.ts";
 import type { PromqlRangeWindows } from "./rule-timing.ts";
 
@@ -10,7 +11,7 @@ export const WRITE_FAILURE_SERIES = "cluster:redis_write_failure:info";
  * master, so the Sentinels' opinion counts. A successful write probe always overrules the exporters.
  */
 export const NO_MASTER_EXPR =
-  'group by (cluster, namespace) (up{job="redis"})\n' +
+  'group by (cluster) (up{job="redis"})\n' +
   "unless on (cluster) redis:is_master == 1\n" +
   'unless on (cluster) (up{job="redis"} == 0 and on (cluster) redis_sentinel_master_status{job="redis-sentinel"} == 1)\n' +
   'unless on (cluster) vedette_available{job="vedette", check="writes"} == 1';
@@ -39,7 +40,7 @@ export function buildWriteFailureExpr(window: PromqlRangeWindows["window"]): str
   const selectMaster = (expr: string) =>
     `label_replace((${expr})\nand on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")`;
   return (
-    'group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette"}\n' +
+    'group by (cluster, node, cause) (vedette_write_failure{job="vedette"}\n' +
     `or ${selectMaster(addCause(isReplying("OOM"), "maxmemory"))}\n` +
     `or ((${selectMaster(rejections)}\nor ${addCause(NO_MASTER_EXPR, "no-master")})\n` +
     'unless on (cluster) vedette_available{job="vedette", check="writes"}))'
@@ -47,7 +48,7 @@ export function buildWriteFailureExpr(window: PromqlRangeWindows["window"]): str
 }
 
 const MAXMEMORY_TEMPLATE =
-  '{{ range printf "redis_memory_max_bytes{cluster=%q, instance=%q} > 0" $labels.cluster $node | query }}' +
+  `{{ range ${buildAnnotationQuery("redis_memory_max_bytes", { instance: "$node" }, " > 0")} }}` +
   " ({{ .Value | humanize1024 }}B){{ end }}";
 
 /** A Prometheus template for each value of the `cause` label. `$node` is the master's name. */
@@ -69,7 +70,7 @@ const WRITE_FAILURE_TEXTS: Record<string, string> = {
  */
 export const WRITE_FAILURE_SUMMARY = [
   "Writes to {{ $labels.cluster }} are failing",
-  `{{ with printf "${WRITE_FAILURE_SERIES}{cluster=%q}" $labels.cluster | query }}`,
+  `{{ with ${buildAnnotationQuery(WRITE_FAILURE_SERIES)} }}`,
   '{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: ',
   ...Object.entries(WRITE_FAILURE_TEXTS).map(
     ([cause, text]) => `{{ if eq $cause "${cause}" }}${text}{{ end }}`,

@@ -141,7 +141,7 @@ function buildDeliveredExpr(): string {
 function expectRuleTestToPass(test: object): void {
   const dir = mkdtempSync(join(tmpdir(), "vedette-rules-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  const { topology } = parseTopology("", "/srv/vedette.yaml", "vedette.yaml");
+  const { topology } = parseTopology("name: shop", "/srv/vedette.yaml", "vedette.yaml");
   const { groups } = parse(renderPrometheusRules(topology, requireMonitoring(topology))) as {
     groups: [{ interval: string; rules: object[] }];
   };

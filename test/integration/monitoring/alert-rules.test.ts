@@ -31,7 +31,7 @@ interface Rule {
  * rule at every 15 s step of every case, which takes about 30 s with all rules.
  */
 function renderSelectedRules(yaml: string, alerts: readonly string[]): string {
-  const { topology } = parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml");
+  const { topology } = parseTopology(`name: c\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml");
   if (topology.monitoring === null) throw new Error("monitoring is on by default");
   const { groups } = parse(renderPrometheusRules(topology, topology.monitoring)) as {
     groups: { rules: Rule[] }[];

@@ -63,7 +63,7 @@ describe.each(RENDERED_DASHBOARDS)("dashboard %s", (_, dashboard) => {
     expect(dashboard.annotations.list).toMatchObject([
       {
         enable: true,
-        expr: 'vedette_last_master_change_timestamp_seconds{cluster="$cluster"} * 1000',
+        expr: 'vedette_last_master_change_timestamp_seconds{cluster="$cluster", namespace="$namespace"} * 1000',
         useValueForTime: true,
         titleFormat: "{{kind}}",
         textFormat: "{{from}} -> {{to}}",
@@ -87,21 +87,23 @@ describe.each(RENDERED_DASHBOARDS)("dashboard %s", (_, dashboard) => {
 });
 
 describe("dashboard variables", () => {
-  it("offers a data source, a cluster, and one node or several Sentinels", () => {
+  it("offers a data source, a cluster, its namespace, and one node or several Sentinels", () => {
     const [overview, node, sentinels] = RENDERED_DASHBOARDS.map(([, { templating }]) => templating.list);
     expect(overview?.map(({ name, query }) => [name, query])).toEqual([
       ["datasource", "prometheus"],
       ["cluster", "label_values(redis_up, cluster)"],
+      ["namespace", 'label_values(redis_up{cluster="$cluster"}, namespace)'],
     ]);
     expect(node?.at(-1)).toMatchObject({
       name: "node",
-      query: 'label_values(redis_up{job="redis",cluster="$cluster"}, instance)',
+      query: 'label_values(redis_up{job="redis",cluster="$cluster",namespace="$namespace"}, instance)',
       multi: false,
       includeAll: false,
     });
     expect(sentinels?.at(-1)).toMatchObject({
       name: "node",
-      query: 'label_values(redis_up{job="redis-sentinel",cluster="$cluster"}, instance)',
+      query:
+        'label_values(redis_up{job="redis-sentinel",cluster="$cluster",namespace="$namespace"}, instance)',
       multi: true,
       includeAll: true,
     });

@@ -12,6 +12,7 @@ import {
   type Dashboard,
   type GridPos,
 } from "@grafana/grafana-foundation-sdk/dashboard";
+import { scopePromql } from "../promql-scope.ts";
 import { createPanelBuilder, PROMETHEUS_DATA_SOURCE } from "./panel-builders.ts";
 import { DASHBOARD_DEFINITIONS } from "./dashboard-catalog.ts";
 import type {
@@ -22,20 +23,22 @@ import type {
 } from "./dashboard-model.ts";
 
 const TAGS = ["redis", "vedette"];
+const SCOPE = { cluster: "$cluster", namespace: "$namespace" };
 
 /** Renders every dashboard as Grafana JSON. Uses Grafana's SDK, whose types check the structure. */
 export function renderDashboards(): { file: string; json: string }[] {
   return DASHBOARD_DEFINITIONS.map((definition) => ({
     file: definition.file,
-    json: `${JSON.stringify(buildDashboard(definition), omitMenuPlacement, 2)}\n`,
+    json: `${JSON.stringify(buildDashboard(definition), adjustDashboardField, 2)}\n`,
   }));
 }
 
 /**
- * A JSON replacer that keeps links and annotations visible. The SDK moves them into the controls menu and has
- * no option to prevent that.
+ * A JSON replacer that restricts every query to the selected cluster, and keeps links and annotations visible.
+ * The SDK moves those into the controls menu and has no option to prevent that.
  */
-function omitMenuPlacement(key: string, value: unknown): unknown {
+function adjustDashboardField(key: string, value: unknown): unknown {
+  if (key === "expr" && typeof value === "string") return scopePromql(value, SCOPE);
   return key === "placement" && value === "inControlsMenu" ? undefined : value;
 }
 
@@ -94,8 +97,14 @@ function createVariables(
 ): (DatasourceVariableBuilder | QueryVariableBuilder)[] {
   const source = new DatasourceVariableBuilder("datasource").label("Data source").type("prometheus");
   const cluster = createQueryVariable("cluster", "Cluster", "label_values(redis_up, cluster)");
-  if (nodeVariable === null) return [source, cluster];
-  const instances = `label_values(redis_up{job="${nodeVariable.job}",cluster="$cluster"}, instance)`;
+  // Outside Kubernetes, this variable has no values and is empty, which matches a series without the label.
+  const namespace = createQueryVariable(
+    "namespace",
+    "Namespace",
+    'label_values(redis_up{cluster="$cluster"}, namespace)',
+  );
+  if (nodeVariable === null) return [source, cluster, namespace];
+  const instances = `label_values(redis_up{job="${nodeVariable.job}",cluster="$cluster",namespace="$namespace"}, instance)`;
   const node = createQueryVariable("node", nodeVariable.isMultiSelect ? "Sentinel" : "Node", instances);
   // Select "All" by default. Otherwise, a newly opened dashboard would show only the first Sentinel.
   if (nodeVariable.isMultiSelect) {
@@ -105,7 +114,7 @@ function createVariables(
       .allValue(".+")
       .current({ text: ["All"], value: ["$__all"] });
   }
-  return [source, cluster, node];
+  return [source, cluster, namespace, node];
 }
 
 function createQueryVariable(name: string, label: string, query: string): QueryVariableBuilder {
