@@ -59,7 +59,9 @@ metadata:
 spec:
   # A node needs its own address to become ready.
   publishNotReadyAddresses: true
+  # The pod's name would suffice, but Amazon's policy controller admits a Service only if the policy matches this selector.
   selector:
+    {{- include "vedette.selectorLabels" $nodes | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ . }}
   ports:
     # The port's name lets a new pod reach the old ones and detect that the port has changed.

@@ -60,6 +60,17 @@ describe("the egress rules", () => {
     }
   });
 
+  // Amazon's policy controller allows a ClusterIP only if the policy matches the Service's own selector
+  // (getMatchingServiceClusterIPs in aws/amazon-network-policy-controller-k8s).
+  it("match the selector of every Service", async () => {
+    const objects = await render(RESTRICTED);
+    const peer = getPolicy(objects, "egress").egress![0]!.to![0] as NetworkPolicySpec;
+    const services = objects.filter(({ kind }) => kind === "Service");
+    expect(services).toHaveLength(10);
+    for (const { metadata, spec } of services)
+      expect(isSelected(peer, spec!["selector"] as Record<string, string>), metadata.name).toBe(true);
+  });
+
   it("open no port for the Kubernetes API if the list is empty", async () => {
     const policies = listPolicies(await render({ ...RESTRICTED, kubeAPIServerPorts: [] }));
     expect(policies.map(({ metadata }) => metadata.name!).toSorted()).toEqual([
