@@ -10,6 +10,10 @@ const renderRecipe = (name: string, cluster = secured) =>
 const listChannelRules = (recipe: string) => /ACL: .*/.exec(recipe)![0].match(/(?<= &)\S+/g) ?? [];
 
 describe("framework recipes", () => {
+  it.each(FRAMEWORK_RECIPES)("starts the recipe for $name with the versions that it needs", ({ render }) => {
+    expect(render(secured)).toMatch(/^(?:\/\/|#) Versions: .*\d/);
+  });
+
   it("asks for noeviction for every job queue", () => {
     const queues = FRAMEWORK_RECIPES.filter(({ render }) => render(secured).includes("noeviction"));
     expect(queues.map(({ name }) => name)).toEqual(["bullmq", "sidekiq", "celery", "rq"]);

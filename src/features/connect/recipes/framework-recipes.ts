@@ -14,6 +14,8 @@ const EVICTION_ADVICE = {
 interface Framework {
   name: string;
   description: string;
+  /** The versions for which the recipe holds. docs/guides/frameworks.md lists those that have run. */
+  versions: string;
   language: "js" | "python" | "ruby";
   /** What the framework keeps in keys. */
   stores: keyof typeof EVICTION_ADVICE;
@@ -34,6 +36,8 @@ const FRAMEWORKS: readonly Framework[] = [
   {
     name: "bullmq",
     description: "Node.js, BullMQ 6 with ioredis",
+    versions:
+      "BullMQ 6, or BullMQ 5 from 5.81.3. With 5.81.2, a worker never resumes after the whole cluster was down.",
     language: "js",
     stores: "jobs",
     supportsNat: true,
@@ -45,6 +49,7 @@ const FRAMEWORKS: readonly Framework[] = [
   {
     name: "sidekiq",
     description: "Ruby, Sidekiq 6 or 7",
+    versions: "Sidekiq 6.4 to 7.3. It wraps a private method, and has not run with Sidekiq 8.",
     language: "ruby",
     stores: "jobs",
     supportsNat: false,
@@ -56,6 +61,7 @@ const FRAMEWORKS: readonly Framework[] = [
   {
     name: "celery",
     description: "Python, Celery 5.6",
+    versions: "Celery 5.6 with redis-py 6.4. It extends Kombu's transport, so run a drill after an upgrade.",
     language: "python",
     stores: "jobs",
     supportsNat: false,
@@ -67,6 +73,7 @@ const FRAMEWORKS: readonly Framework[] = [
   {
     name: "rq",
     description: "Python, RQ 2",
+    versions: "RQ 2.4 with redis-py 6.4.",
     language: "python",
     stores: "jobs",
     supportsNat: true,
@@ -78,6 +85,7 @@ const FRAMEWORKS: readonly Framework[] = [
   {
     name: "socket.io",
     description: "Node.js, Socket.IO 4 with its Redis adapter",
+    versions: "Socket.IO 4.8 with @socket.io/redis-adapter 8.3.",
     language: "js",
     stores: "nothing",
     supportsNat: true,
@@ -89,6 +97,7 @@ const FRAMEWORKS: readonly Framework[] = [
   {
     name: "express",
     description: "Node.js, Express sessions with connect-redis and ioredis",
+    versions: "Express 5 with express-session 1.19 and connect-redis 11.",
     language: "js",
     stores: "sessions",
     supportsNat: true,
@@ -100,6 +109,7 @@ const FRAMEWORKS: readonly Framework[] = [
   {
     name: "django",
     description: "Python, Django 5.2 sessions with django-redis 6",
+    versions: "Django 5.2 with django-redis 6.0 and redis-py 6.4.",
     language: "python",
     stores: "sessions",
     supportsNat: true,
@@ -110,7 +120,7 @@ const FRAMEWORKS: readonly Framework[] = [
   },
 ];
 
-/** The code for each framework, below a comment that lists the cluster settings that it needs. */
+/** The code for each framework, below a comment that lists the versions and cluster settings that it needs. */
 export const FRAMEWORK_RECIPES = FRAMEWORKS.map((framework) => ({
   name: framework.name,
   description: framework.description,
@@ -127,6 +137,7 @@ export const FRAMEWORK_RECIPES = FRAMEWORKS.map((framework) => ({
 
 function listRequirements(framework: Framework, { auth, tls, nat }: ClientConnectionConfig): string[] {
   return flattenLines(
+    `Versions: ${framework.versions}`,
     `Eviction: ${EVICTION_ADVICE[framework.stores]}`,
     auth?.username == null ? null : listAclRequirements(framework, tls !== null),
     nat.length === 0 || framework.supportsNat
