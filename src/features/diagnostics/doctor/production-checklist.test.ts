@@ -118,6 +118,13 @@ it("leaves alert delivery on Kubernetes to the operator, and fails it if monitor
   });
 });
 
+it("sends the log collector to the pods on Kubernetes, and not to a volume", () => {
+  expect(evaluateItem("logs", "runtime: kubernetes", () => ({}))).toMatchObject({
+    observed: "the kubelet rotates the pods' logs, and deletes them with the pod",
+    action: "configure your log collector to read the logs of the cluster's pods",
+  });
+});
+
 it("accepts a webhook URL in a file as an alert receiver", () => {
   const auxServices = ["prometheus", "alertmanager"].map((kind) => ({ kind, state: "running" }));
   const yaml = "monitoring: { alertmanager: { webhookFile: hook } }";

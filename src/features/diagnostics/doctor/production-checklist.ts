@@ -314,17 +314,18 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
 
 function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
   const logFiles = `the files in ${topology.logs.dir ?? `${getServerDir(topology)}/log`}`;
-  const locations: Record<RuntimeKind, string> = {
-    local: logFiles,
-    docker: "the containers' logs",
-    kubernetes: logFiles,
-    hosts: `the journal or ${logFiles} on every host`,
+  const onThisHost = "logs are rotated and stored on this host";
+  const byRuntime: Record<RuntimeKind, [observed: string, location: string]> = {
+    local: [onThisHost, logFiles],
+    docker: [onThisHost, "the containers' logs"],
+    kubernetes: [
+      "the kubelet rotates the pods' logs, and deletes them with the pod",
+      "the logs of the cluster's pods",
+    ],
+    hosts: ["logs are rotated and stored on each host", `the journal or ${logFiles} on every host`],
   };
-  return {
-    result: "unverified",
-    observed: `logs are rotated and stored on ${RUNTIME_TRAITS[topology.runtime].hasServicesPerHost ? "each" : "this"} host`,
-    action: `configure your log collector to read ${locations[topology.runtime]}`,
-  };
+  const [observed, location] = byRuntime[topology.runtime];
+  return { result: "unverified", observed, action: `configure your log collector to read ${location}` };
 }
 
 function checkConnectionPooling({ diagnostics }: ChecklistInputs): ChecklistResult {
