@@ -60,7 +60,7 @@ walk_path() {
       if [ "${delegate:-$owner}" = "$owner" ]; then delegate=$owner; else delegate=both; fi
     fi
     if [ -L "./$name" ]; then
-      [ "$link_count" -lt 40 ] && [ -n "$(find . -maxdepth 0 -uid "$(id -u)" ! -perm /022)" ] || return 0
+      [ "$link_count" -lt 40 ] && [ -n "$(find . -maxdepth 0 -user "$(id -u)" ! -perm /022)" ] || return 0
       link_count=$((link_count + 1))
       rest=$(readlink "./$name")/$rest
       case $rest in /*) cd / && here='' ;; esac
@@ -87,10 +87,11 @@ die_at_link() { die "$1: $here/$name is a symbolic link that a user other than r
 
 print_system() {
   local tool build release
-  echo "time $(date +%s%3N)"
+  echo "time $(date +%s)"
   # shellcheck source=/dev/null
   (. /etc/os-release && echo "os ${ID:-unknown} ${VERSION_ID:-}") || true
   echo "machine $(uname -m)"
+  awk '$1 == "MemTotal:" { print "memory", $2 }' /proc/meminfo
   getent passwd vedette vedette-server | awk -F: '{ print "user-shell", $1, $7 == "" ? "/bin/sh" : $7 }'
   echo "ssh-connection ${SSH_CONNECTION:-}"
   [ ! -d /run/systemd/system ] || echo 'tool systemd'

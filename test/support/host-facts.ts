@@ -23,7 +23,7 @@ export function createTestDeployment(yaml = "", hosts = "[a, b, c]"): Deployment
 }
 
 const FRESH_HOST = [
-  "time 1000",
+  "time 1",
   "os debian 12",
   "machine x86_64",
   "ssh-connection 10.0.0.254 40000 10.0.0.1 22",

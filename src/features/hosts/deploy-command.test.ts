@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from "vite
 import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
 import { expectVedetteError, stubAwsCredentials } from "../../../test/support/s3-fixtures.ts";
 import type { CliOptions } from "../../terminal/options.ts";
-import { confirmS3Credentials, createS3CredentialsQuestion } from "./deploy-command.ts";
+import { confirmS3Credentials, createS3CredentialsQuestion, listHostWarnings } from "./deploy-command.ts";
 import type { Preflight } from "./preflight.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
@@ -85,4 +85,18 @@ it("names the failed test in its question, because only the hosts may have acces
 it("tests the keys that the hosts would get, and not the shell's profile", async () => {
   vi.stubEnv("AWS_PROFILE", "another");
   expect(await confirmDeployment("other", { yes: true })).toMatchObject({ isConfirmed: true });
+});
+
+it("warns about each host that has too little memory for its node", () => {
+  const hosts = Object.entries({ a: 23.5, b: 50, c: 64 }).map(([name, gib]) => ({
+    name,
+    facts: createHostFacts(`memory ${gib * 2 ** 20}`),
+    deployed: null,
+  }));
+  const preflight = { deployment: createTestDeployment("size: large"), hosts } as unknown as Preflight;
+  expect(listHostWarnings(preflight)).toEqual([
+    expect.stringMatching(
+      /^on host a: the host has 23.5 GiB of memory, but needs 49.6 GiB .* maxmemory to 7762mb/,
+    ),
+  ]);
 });

@@ -57,6 +57,7 @@ import {
 import { findPreviousDeployment, revertDeployment } from "./revert-deployment.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { listAutomaticRebootWarnings } from "../../cluster/automatic-reboots.ts";
+import { findConfiguredMemoryShortage } from "../../cluster/host-memory.ts";
 import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/additional-passwords.ts";
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
 import { runUpOnHostWithCredentials } from "./send-credentials.ts";
@@ -97,7 +98,7 @@ export async function runDeployingCommand(
     describeComparison(comparison).forEach(report);
     if (!(await confirmUndoneChanges(invocation, preflight, comparison))) return 1;
     assertCommandCanApply(invocation, preflight, command);
-    for (const warning of listRedundancyWarnings(preflight)) report(`warning: ${warning}`);
+    for (const warning of listHostWarnings(preflight)) report(`warning: ${warning}`);
     const removal = await planHostRemoval(invocation, preflight);
     // A host can test the configuration only with this version of Vedette.
     const needsBuild = listClusterMembers(preflight.hosts).some(({ plan }) => plan.needsBuild);
@@ -134,12 +135,20 @@ export async function runDeployingCommand(
   });
 }
 
-/** Lists the hosts and zones that the deployment makes critical, unless they already are, and the hosts that reboot together. */
-function listRedundancyWarnings({ deployment, hosts }: Preflight): string[] {
+/**
+ * Lists the hosts and zones that the deployment makes critical, unless they already are, the hosts that reboot together, and
+ * those with too little memory.
+ */
+export function listHostWarnings({ deployment, hosts }: Preflight): string[] {
   const deployed = findDeployedRevision(hosts).hosts[0]?.deployed;
   const known = deployed == null ? [] : listCriticalFailureDomains(deployed);
   const critical = listCriticalFailureDomains(deployment.topology).filter((text) => !known.includes(text));
-  return [...critical, ...listAutomaticRebootWarnings(hosts)];
+  const shortages = hosts.flatMap(({ name, facts }) => {
+    const nodes = deployment.topology.redis.nodes.filter(({ hostName }) => hostName === name);
+    const shortage = findConfiguredMemoryShortage(nodes, facts.memoryBytes);
+    return shortage === null ? [] : `on host ${name}: ${shortage.message}; ${formatAdvice(shortage.advice)}`;
+  });
+  return [...critical, ...listAutomaticRebootWarnings(hosts), ...shortages];
 }
 
 function selectsBinaries({ options }: WorkstationInvocation): boolean {
@@ -344,7 +353,7 @@ async function showPlan(
   const costs = [
     downgrade,
     ...removalCosts,
-    ...listRedundancyWarnings(preflight),
+    ...listHostWarnings(preflight),
     s3Warning,
     ...risks,
     describeRemovedHostProtections(preflight),

@@ -16,6 +16,8 @@ export interface HostFacts {
   os: { id: string; version: string };
   /** The CPU architecture, as `uname -m` prints it. */
   machine: string;
+  /** The total memory, or null if the host did not report it. */
+  memoryBytes: number | null;
   /** The host's own address in the SSH connection. */
   sshAddress: string;
   addresses: string[];
@@ -113,13 +115,16 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
   const list = createFactReader(output);
   const listValues = (kind: string) => list(kind).map(([value = ""]) => value);
   const getValue = (kind: string) => listValues(kind)[0] ?? null;
-  const time = Number(getValue("time"));
+  // POSIX `date` prints only whole seconds, so the host's time was up to 999 ms later.
+  const time = Number(getValue("time")) * 1000;
+  const memoryKib = getValue("memory");
   const [id = "unknown", version = ""] = list("os")[0] ?? [];
   const [release] = list("release");
   return {
-    clockOffset: { min: time - receivedAt, max: time - sentAt },
+    clockOffset: { min: time - receivedAt, max: time + 999 - sentAt },
     os: { id, version },
     machine: getValue("machine") ?? "unknown",
+    memoryBytes: memoryKib === null ? null : Number(memoryKib) * 1024,
     sshAddress: list("ssh-connection")[0]?.[2] ?? "",
     addresses: listValues("address"),
     tools: listValues("tool"),

@@ -1,4 +1,5 @@
 import { readdirSync } from "node:fs";
+import { totalmem } from "node:os";
 import { describe, expect, it } from "vitest";
 import { createTree, runScript } from "../../../test/support/provision-script.ts";
 import { parseHostFacts } from "./host-facts.ts";
@@ -10,6 +11,16 @@ describe.runIf(process.platform === "linux")("provision-host.sh", () => {
     const ss = `ss() { ${formatCall("printf", String.raw`%s\n`, line)}; }`;
     return parseHostFacts(runScript(ss, "print_listeners"), 0, 0);
   };
+
+  it("reports the time and the memory with a `date` that knows only POSIX formats", () => {
+    const date = 'date() { case $1 in *N*) echo 123456789 ;; *) command date "$@" ;; esac; }';
+    const sentAt = Date.now();
+    const output = runScript(date, "set +e", "print_system", "true");
+    const { clockOffset, memoryBytes } = parseHostFacts(output, sentAt, Date.now());
+    expect(clockOffset.min).toBeLessThanOrEqual(0);
+    expect(clockOffset.max).toBeGreaterThanOrEqual(0);
+    expect(memoryBytes).toBe(totalmem());
+  });
 
   it("does not let the name of a listening process forge a fact", () => {
     const program = String.raw`x\nbuild evil`;

@@ -220,9 +220,9 @@ describe("checkHostGroup", () => {
       { name: "b", facts: createHostFacts(second), deployed: null },
     ]).map(({ message }) => message);
 
-  it("reports clock skew only if the duration of the inspection cannot explain it", () => {
-    expect(checkPair("time 1000", "time 3100")).toEqual([]);
-    expect(checkPair("time 1000", "time 9000")).toEqual([
+  it("reports clock skew only if rounding and the duration of the inspection cannot explain it", () => {
+    expect(checkPair("time 1", "time 4")).toEqual([]);
+    expect(checkPair("time 1", "time 10")).toEqual([
       expect.stringMatching(/^host b: .* 7s ahead of that of host a/),
     ]);
   });

@@ -1,14 +1,16 @@
+import { totalmem } from "node:os";
 import { formatAdvice, getProgramName } from "../../base/program-name.ts";
 import { advise, setting, vedette } from "../../base/remedy.ts";
 import { formatBytes } from "../../base/units.ts";
 import { canEvictKeys, getMemorySettings } from "../../cluster/eviction.ts";
+import { findConfiguredMemoryShortage } from "../../cluster/host-memory.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeSecretSource, getTlsFiles } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Step } from "../../engine/steps.ts";
 import {
   getAlertmanagerPasswordFile,
-  getGrafanaPasswordFile,
+  selectGrafanaPasswordFile,
 } from "../../runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { usesExpiringS3Credentials } from "../../runtimes/shared/os/child-environment.ts";
 import type { Colors } from "../../terminal/colors.ts";
@@ -43,6 +45,11 @@ export async function runUpCommand(
     io.log(
       `the temporary AWS credentials (AWS_SESSION_TOKEN) expire within hours, after which every scheduled backup will fail; run ${formatAdvice(vedette`up`)} with long-lived credentials, such as those of a dedicated backup user, or use the host's IAM role`,
     );
+  // On Linux hosts, the workstation has checked every host. On Kubernetes, the scheduler checks the pods' requests.
+  const shortage = RUNTIME_TRAITS[ctx.topology.runtime].spansHosts
+    ? null
+    : findConfiguredMemoryShortage(ctx.topology.redis.nodes, totalmem());
+  if (shortage !== null) warn(`warning: ${shortage.message}; ${formatAdvice(shortage.advice)}`);
   const operation = withGeneratedSecrets(invocation, upOperation, installSecrets);
   return runOperationInCli(invocation, ctx, operation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("up", steps, colors),
@@ -57,10 +64,11 @@ export async function runUpCommand(
   });
 }
 
-function getPasswordFiles({ monitoring, stateDir }: Topology): MonitoringPasswordFiles {
+function getPasswordFiles(topology: Topology): MonitoringPasswordFiles {
+  const { monitoring, stateDir } = topology;
   const { grafana = null, alertmanager = null } = monitoring ?? {};
   return {
-    ...(grafana !== null && { grafana: grafana.passwordFile ?? getGrafanaPasswordFile(stateDir) }),
+    ...(grafana !== null && { grafana: selectGrafanaPasswordFile(topology) }),
     ...(alertmanager !== null && { alertmanager: getAlertmanagerPasswordFile(stateDir) }),
   };
 }

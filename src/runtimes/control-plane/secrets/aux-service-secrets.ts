@@ -6,6 +6,7 @@ import { advise, setting, vedette } from "../../../base/remedy.ts";
 import { readSharedUserText, readUserText } from "../../../base/user-files.ts";
 import { UserTextError } from "../../../base/user-text.ts";
 import type { NodeId, Topology } from "../../../config/topology.ts";
+import type { AuxService } from "../../../config/aux-services.ts";
 import type { GrafanaSettings } from "../../../config/settings/monitoring-settings.ts";
 import { replaceFile } from "../../../state/state-files.ts";
 import type { HttpProxyResolver } from "../../../render/monitoring/alertmanager-config.ts";
@@ -101,6 +102,16 @@ function readOrGeneratePassword(file: string): string {
 /** Returns the path of the generated Grafana admin password, where users can look it up. */
 export function getGrafanaPasswordFile(stateDir: string): string {
   return join(stateDir, "grafana", "admin-password");
+}
+
+/** Returns the path of the Grafana admin password that applies: the configured file, or else the generated one. */
+export function selectGrafanaPasswordFile({ monitoring, stateDir }: Topology): string {
+  return monitoring?.grafana?.passwordFile ?? getGrafanaPasswordFile(stateDir);
+}
+
+/** Returns the passwords that a service reads from a file only at its start, so that a change restarts it. */
+export function listStartupPasswords(topology: Topology, { kind }: AuxService): string[] {
+  return kind === "grafana" ? [readSecretOrEmpty(selectGrafanaPasswordFile(topology))] : [];
 }
 
 function readGrafanaPassword(file: string): string {
