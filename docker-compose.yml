@@ -561,7 +561,7 @@ services:
     entrypoint:
       - sh
       - -c
-      - file=/run/secrets/grafana_password; if [ ! -s "$$file" ]; then file=/var/lib/grafana/admin-password; [ -s "$$file" ] || (umask 077; head -c 18 /dev/urandom | base64 >"$$file"); fi; export GF_SECURITY_ADMIN_PASSWORD__FILE="$$file"; exec /run.sh
+      - file=/run/secrets/grafana_password; if [ ! -s "$$file" ]; then file=/var/lib/grafana/admin-password; [ -s "$$file" ] || (umask 077; head -c 18 /dev/urandom | base64 >"$$file"); fi; if [ -f /var/lib/grafana/grafana.db ]; then read -r password <"$$file"; printf '%s\n' "$$password" | grafana cli --homepath=/usr/share/grafana --config=/etc/vedette/grafana.ini admin reset-admin-password --password-from-stdin || exit; fi; export GF_SECURITY_ADMIN_PASSWORD__FILE="$$file"; exec /run.sh
     environment:
       GF_PATHS_CONFIG: /etc/vedette/grafana.ini
       GF_PATHS_PROVISIONING: /etc/vedette/provisioning

@@ -253,9 +253,10 @@ describe.each(["blog", "neighbor"] as const)("the release %s", (name) => {
         templating.list.find((each) => each.name === label && each.type === "constant")?.query ?? "";
       const values = { cluster: getConstant("cluster"), node: ".+", interval: "1m" };
       for (const expr of exprs) {
-        const query = substituteDashboardVariables(expr, values)
-          .replaceAll("$namespace", getConstant("namespace"))
-          .replaceAll("$sentinel", ".+");
+        const query = substituteDashboardVariables(expr, values).replaceAll(
+          "$namespace",
+          getConstant("namespace"),
+        );
         const unscoped = listUnscopedParts(query, name);
         // A panel may aggregate without labels, because nothing routes its result.
         expect(unscoped.filter(({ type }) => type !== "AggregateExpr")).toEqual([]);

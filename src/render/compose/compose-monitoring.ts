@@ -23,6 +23,7 @@ import {
   getExporterTarget,
   SENTINEL_EXPORTER_ENV,
 } from "../monitoring/monitoring-args.ts";
+import { buildGrafanaPasswordReset } from "../monitoring/grafana-password.ts";
 import {
   COMPOSE_CONFIG_DIR,
   createHardeningSettings,
@@ -103,6 +104,8 @@ export const DASHBOARDS_DIR = "config/grafana/dashboards";
 const CONTAINER_DASHBOARDS_DIR = "/etc/vedette-dashboards";
 
 export const GRAFANA_SECRET_PATH = "/run/secrets/grafana_password";
+const GRAFANA_CONFIG_PATH = "/etc/vedette/grafana.ini";
+const GRAFANA_CLI = ["grafana", "cli", "--homepath=/usr/share/grafana", `--config=${GRAFANA_CONFIG_PATH}`];
 
 /**
  * Starts Grafana, and generates an admin password on the first start if none is mounted. Grafana rejects an
@@ -112,6 +115,7 @@ const GRAFANA_START_COMMAND =
   `file=${GRAFANA_SECRET_PATH}; ` +
   'if [ ! -s "$file" ]; then file=/var/lib/grafana/admin-password; ' +
   '[ -s "$file" ] || (umask 077; head -c 18 /dev/urandom | base64 >"$file"); fi; ' +
+  `${buildGrafanaPasswordReset(GRAFANA_CLI, CONTAINER_LAYOUTS.grafana.data)}; ` +
   'export GF_SECURITY_ADMIN_PASSWORD__FILE="$file"; exec /run.sh';
 
 /**
@@ -195,7 +199,7 @@ function createGrafanaEntrypoint(): ComposeMapping {
   return {
     entrypoint: ["sh", "-c", escapeComposeValue(GRAFANA_START_COMMAND)],
     environment: {
-      GF_PATHS_CONFIG: "/etc/vedette/grafana.ini",
+      GF_PATHS_CONFIG: GRAFANA_CONFIG_PATH,
       GF_PATHS_PROVISIONING: "/etc/vedette/provisioning",
     },
   };

@@ -15,6 +15,7 @@ import {
   renderPrometheusRules,
   type PrometheusTargets,
 } from "./prometheus-config.ts";
+import { formatPromDuration, getScrapeIntervalMs } from "./rule-timing.ts";
 
 /**
  * A generated file. `path` is relative to the output directory, such as the directory of an auxiliary
@@ -63,7 +64,7 @@ export async function renderMonitoringServiceFiles(
         { path: "alertmanager.yml", content: renderAlertmanagerConfig(alertmanager, timeScale, environment) },
       ];
     case "grafana":
-      return renderGrafanaFiles(environment.grafana);
+      return renderGrafanaFiles(environment.grafana, monitoring);
   }
 }
 
@@ -84,11 +85,14 @@ export function getLocalGrafanaAddressesAndPaths(
   };
 }
 
-async function renderGrafanaFiles(layout: GrafanaAddressesAndPaths): Promise<RenderedFile[]> {
+async function renderGrafanaFiles(
+  layout: GrafanaAddressesAndPaths,
+  monitoring: MonitoringSettings,
+): Promise<RenderedFile[]> {
   const { renderDashboards } = await import("./dashboards/dashboard-json.ts");
   return [
     { path: "grafana.ini", content: renderGrafanaIni(layout) },
-    ...renderGrafanaProvisioning(layout),
+    ...renderGrafanaProvisioning(layout, monitoring),
     ...renderDashboards().map(({ file, json }) => ({ path: `dashboards/${file}`, content: json })),
   ];
 }
@@ -136,7 +140,10 @@ level = warn
 }
 
 /** Renders Grafana's provisioning files for the Prometheus data source and the dashboards. */
-function renderGrafanaProvisioning(layout: GrafanaAddressesAndPaths): { path: string; content: string }[] {
+function renderGrafanaProvisioning(
+  layout: GrafanaAddressesAndPaths,
+  monitoring: MonitoringSettings,
+): { path: string; content: string }[] {
   const source = {
     name: "Prometheus",
     uid: "vedette-prometheus",
@@ -145,6 +152,8 @@ function renderGrafanaProvisioning(layout: GrafanaAddressesAndPaths): { path: st
     url: layout.prometheusUrl,
     isDefault: true,
     editable: false,
+    // Grafana derives `$__rate_interval` from this, and otherwise assumes 15 s.
+    jsonData: { timeInterval: formatPromDuration(getScrapeIntervalMs(monitoring)) },
   };
   const provider = {
     name: "vedette",

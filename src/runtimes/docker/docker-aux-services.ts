@@ -15,7 +15,10 @@ import {
   type AuxServiceKind,
   type ContainerAuxService,
 } from "../../config/aux-services.ts";
-import { createHttpProxyResolver } from "../control-plane/secrets/aux-service-secrets.ts";
+import {
+  createHttpProxyResolver,
+  listStartupPasswords,
+} from "../control-plane/secrets/aux-service-secrets.ts";
 import type { PendingAuxServiceChange, AuxServiceHost } from "../interface/aux-service-host.ts";
 import {
   getPendingAuxServiceChange,
@@ -176,7 +179,7 @@ class DockerAuxServices implements AuxServiceHost {
     const canReload = auxService.kind !== "grafana";
     return computeAuxServiceFingerprint(
       getAuxServiceUrl(topology, auxService),
-      [service, canReload ? [] : content],
+      [service, canReload ? [] : content, ...listStartupPasswords(topology, auxService)],
       canReload ? content : [],
     );
   }

@@ -50,6 +50,8 @@ import {
   assertServiceFilesReadable,
   getConsolePassword,
   getGrafanaPassword,
+  listStartupPasswords,
+  selectGrafanaPasswordFile,
 } from "../control-plane/secrets/aux-service-secrets.ts";
 import { listProgramWords, PROGRAM_VARIABLE } from "../../base/program-name.ts";
 import { getSupervisorEnv } from "../shared/os/child-environment.ts";
@@ -62,6 +64,7 @@ import {
   readDesiredState,
 } from "../control-plane/supervisor/supervisor-records.ts";
 import { findAuxServiceBinary, type FoundAuxServiceBinary } from "./aux-service-binaries.ts";
+import { buildGrafanaCommand } from "./grafana-command.ts";
 import { releasePidFile, toProcessStatus } from "./pid-files.ts";
 import type { ProcessLauncher } from "./process-launcher.ts";
 import type { GetAccess } from "./server-access.ts";
@@ -175,7 +178,7 @@ class LocalAuxServices implements AuxServiceHost {
       assertServiceFilesReadable(id, listAlertmanagerSecretFiles(requireMonitoring(this.topology)));
     clearRestartState(id, this.paths);
     saveAuxServiceFingerprint(this.paths, id, await this.computeFingerprint(auxService));
-    const command = [binary.path, ...binary.args, ...this.buildArgs(auxService)];
+    const command = this.buildCommand(auxService, binary);
     const script = [resolvePackageFile("assets/aux-service-start.sh"), this.paths.pid(id), ...command];
     const pid = await this.launcher.launch({
       id,
@@ -250,9 +253,19 @@ class LocalAuxServices implements AuxServiceHost {
         this.buildEnv(auxService),
         canReload ? [] : content,
         ...(logDir === null ? [] : [logDir]),
+        ...listStartupPasswords(this.topology, auxService),
       ],
       canReload ? content : [],
     );
+  }
+
+  private buildCommand(auxService: AuxService, binary: FoundAuxServiceBinary): string[] {
+    const args = this.buildArgs(auxService);
+    if (auxService.kind !== "grafana") return [binary.path, ...binary.args, ...args];
+    return buildGrafanaCommand(binary, args, {
+      dataDir: join(this.getServiceDir(auxService), "data"),
+      passwordFile: selectGrafanaPasswordFile(this.topology),
+    });
   }
 
   private buildArgs(auxService: AuxService): string[] {

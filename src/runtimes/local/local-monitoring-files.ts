@@ -12,7 +12,7 @@ import { LOCAL_PROMETHEUS_TARGETS } from "../../render/monitoring/prometheus-con
 import {
   getAlertmanagerPassword,
   readSecretOrEmpty,
-  getGrafanaPasswordFile,
+  selectGrafanaPasswordFile,
   getMetricsTokenFile,
   createHttpProxyResolver,
 } from "../control-plane/secrets/aux-service-secrets.ts";
@@ -25,7 +25,7 @@ export async function renderLocalMonitoringFiles(
   kind: MonitoringService["kind"],
 ): Promise<RenderedFile[]> {
   const monitoring = requireMonitoring(topology);
-  const passwordFile = monitoring.grafana?.passwordFile ?? getGrafanaPasswordFile(stateDir);
+  const passwordFile = selectGrafanaPasswordFile(topology);
   const { tls } = topology.security;
   const caFile = tls === null ? undefined : getTlsFiles(tls, "client").ca;
   const files = await renderMonitoringServiceFiles(topology, monitoring, kind, {

@@ -7,3 +7,5 @@ datasources:
     url: http://127.0.0.1:9092
     isDefault: true
     editable: false
+    jsonData:
+      timeInterval: 5s

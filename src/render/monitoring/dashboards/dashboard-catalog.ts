@@ -23,6 +23,7 @@ export function substituteDashboardVariables(
   const valuesByName: Record<string, string> = {
     cluster: values.cluster,
     node: values.node,
+    sentinel: values.node,
     __rate_interval: values.interval,
     __interval: values.interval,
     __range: values.interval,

@@ -87,6 +87,12 @@ describe.each(RENDERED_DASHBOARDS)("dashboard %s", (_, dashboard) => {
 });
 
 describe("dashboard variables", () => {
+  it("have the same meaning in every dashboard, because the links pass them on", () => {
+    const variables = RENDERED_DASHBOARDS.flatMap(([, { templating }]) => templating.list);
+    for (const variable of variables)
+      expect(variable).toEqual(variables.find(({ name }) => name === variable["name"]));
+  });
+
   it("offers a data source, a cluster, its namespace, and one node or several Sentinels", () => {
     const [overview, node, sentinels] = RENDERED_DASHBOARDS.map(([, { templating }]) => templating.list);
     expect(overview?.map(({ name, query }) => [name, query])).toEqual([
@@ -101,7 +107,7 @@ describe("dashboard variables", () => {
       includeAll: false,
     });
     expect(sentinels?.at(-1)).toMatchObject({
-      name: "node",
+      name: "sentinel",
       query:
         'label_values(redis_up{job="redis-sentinel",cluster="$cluster",namespace="$namespace"}, instance)',
       multi: true,

@@ -105,7 +105,11 @@ function createVariables(
   );
   if (nodeVariable === null) return [source, cluster, namespace];
   const instances = `label_values(redis_up{job="${nodeVariable.job}",cluster="$cluster",namespace="$namespace"}, instance)`;
-  const node = createQueryVariable("node", nodeVariable.isMultiSelect ? "Sentinel" : "Node", instances);
+  const node = createQueryVariable(
+    nodeVariable.name,
+    nodeVariable.isMultiSelect ? "Sentinel" : "Node",
+    instances,
+  );
   // Select "All" by default. Otherwise, a newly opened dashboard would show only the first Sentinel.
   if (nodeVariable.isMultiSelect) {
     node

@@ -42,10 +42,12 @@ export interface DashboardRow {
 }
 
 /**
- * Configures a dashboard's `node` variable: the job whose instances it lists, and whether several can be
- * selected.
+ * Configures the variable that selects a dashboard's nodes: the job whose instances it lists, and whether several
+ * can be selected.
  */
 export interface DashboardNodeVariableOptions {
+  /** The links between dashboards pass every variable, so each job needs its own name. */
+  name: "node" | "sentinel";
   job: "redis" | "redis-sentinel";
   isMultiSelect: boolean;
 }
@@ -55,7 +57,7 @@ export interface DashboardDefinition {
   title: string;
   file: string;
   description: string;
-  /** The dashboard's `node` variable, or null if the dashboard covers the entire cluster. */
+  /** The variable that selects nodes, or null if the dashboard covers the entire cluster. */
   nodeVariable: DashboardNodeVariableOptions | null;
   rows: readonly DashboardRow[];
 }

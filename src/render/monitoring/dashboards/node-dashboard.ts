@@ -223,6 +223,6 @@ export const NODE_DASHBOARD: DashboardDefinition = {
   title: "Redis Node",
   file: "redis-node.json",
   description: "The role, activity and resource usage of one Redis node.",
-  nodeVariable: { job: "redis", isMultiSelect: false },
+  nodeVariable: { name: "node", job: "redis", isMultiSelect: false },
   rows: [STATE_ROW, COMMANDS_ROW, USAGE_ROW, NODE_PERSISTENCE_ROW, NODE_REPLICATION_ROW],
 };

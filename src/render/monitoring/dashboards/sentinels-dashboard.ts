@@ -10,14 +10,13 @@ import {
 import {
   QUORUM_STATUS_PANEL_MAPPING,
   CLUSTER_PROMQL_MATCHER,
-  NODE_PROMQL_MATCHERS,
   buildRateExpr,
   SENTINEL_PROMQL_SELECTOR as ALL,
   SUPERVISOR_PROMQL_SELECTOR,
   UP_DOWN_PANEL_MAPPING,
 } from "./dashboard-queries.ts";
 
-const SELECTED_SENTINELS = `{job="redis-sentinel", ${NODE_PROMQL_MATCHERS}}`;
+const SELECTED_SENTINELS = `{job="redis-sentinel", ${CLUSTER_PROMQL_MATCHER}, instance=~"$sentinel"}`;
 
 const AGREEMENT_ROW: DashboardRow = {
   title: "Agreement",
@@ -194,6 +193,6 @@ export const SENTINELS_DASHBOARD: DashboardDefinition = {
   title: "Redis Sentinels",
   file: "redis-sentinels.json",
   description: "Each Sentinel's view of the cluster, and whether the Sentinels have quorum for a failover.",
-  nodeVariable: { job: "redis-sentinel", isMultiSelect: true },
+  nodeVariable: { name: "sentinel", job: "redis-sentinel", isMultiSelect: true },
   rows: [AGREEMENT_ROW, HEALTH_ROW],
 };

@@ -7,3 +7,5 @@ datasources:
     url: http://redis-prometheus:9092
     isDefault: true
     editable: false
+    jsonData:
+      timeInterval: 5s
