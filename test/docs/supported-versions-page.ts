@@ -74,7 +74,7 @@ Each list expires ${SECURITY_FIXES_MAX_AGE_DAYS} days after its date.
 | redis_exporter | ${MIN_REDIS_EXPORTER_VERSION.join(".")} | 1.45 | \`${AUX_SERVICE_IMAGES.exporter}\` |
 | Prometheus | - | 2.42 | \`${AUX_SERVICE_IMAGES.prometheus}\` |
 | Alertmanager | - | 0.25 | \`${AUX_SERVICE_IMAGES.alertmanager}\` |
-| Grafana | - | The tests check the dashboards without running Grafana. | \`${AUX_SERVICE_IMAGES.grafana}\` |
+| Grafana | - | None; see [below](#checked-only-against-source-code). | \`${AUX_SERVICE_IMAGES.grafana}\` |
 
 The Docker tests build their images from the installed programs, so they do not cover the default images.
 
@@ -85,6 +85,17 @@ The Docker tests build their images from the installed programs, so they do not 
 | Debian 12 on x86-64 | Tested. |
 | Debian 13 on x86-64 | One test follows the [hosts guide](../guides/hosts.md) with the distribution's Valkey 8.1. The other tests have not run. |
 | Linux on ARM64 | Not tested on real hardware. Under qemu-user, an archive with Debian's ARM64 Node.js starts a cluster of x86-64 servers. The \`.deb\` and the image are not tested. |
-| Ubuntu, Fedora and macOS | Not tested. \`make up\` can install Redis with apt, dnf or Homebrew. Starting at boot requires systemd. |
-| Windows | Not supported. Vedette needs a POSIX shell and POSIX signals. |`;
+| Ubuntu, Fedora and macOS | Not tested. The shell tests have passed with uutils 0.12; Ubuntu 26.04 has uutils 0.8 instead of GNU coreutils. \`make up\` can install Redis with apt, dnf or Homebrew. Starting at boot requires systemd. |
+| Windows | Not supported. Vedette needs a POSIX shell and POSIX signals. |
+
+## Checked only against source code
+
+These programs have not run with Vedette. The tests check only Vedette's side.
+
+| Program | Behavior that Vedette relies on |
+| --- | --- |
+| Grafana | It finds its files through \`--homepath\`, and \`grafana cli\` resets the admin password. The dashboards' links, variables and layout have not been seen in it. |
+| Amazon's network policy controller (EKS) | An egress rule admits a Service if it matches the Service's selector. |
+
+The chart's rules are tested with \`promtool\`, but not with the Prometheus Operator. No test has used EKS Pod Identity or a cloud's load balancer.`;
 }
