@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts the Grafana of the checkout's Compose file, and checks that it loads every dashboard with all of its panels.
+# Starts the Grafana of the checkout's Compose file, and checks that it loads every dashboard and applies a changed password.
 # Requires Docker Compose, curl and jq. Use a disposable machine: the container, network and volume are those of the
 # default cluster, so the script does not delete them.
 set -euo pipefail
@@ -22,3 +22,10 @@ for file in config/grafana/dashboards/*.json; do
   request "dashboards/uid/$(jq -r .uid "$file")" | list_panels | diff <(list_panels <"$file") -
   echo "Grafana loaded $file"
 done
+
+# Only a start with an existing database resets the password.
+docker compose exec -T redis-grafana sh -c 'head -c 18 /dev/urandom | base64 >/var/lib/grafana/admin-password'
+password=$(docker compose exec -T redis-grafana cat /var/lib/grafana/admin-password)
+docker compose restart redis-grafana
+request datasources/uid/vedette-prometheus >/dev/null
+echo 'Grafana accepts the changed password'
