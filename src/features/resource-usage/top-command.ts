@@ -10,6 +10,7 @@ import type { Invocation } from "../../terminal/command.ts";
 import { createStopAbortSignal, printJson, type Io } from "../../terminal/io.ts";
 import { openReadOnlyContext } from "../../terminal/open-context.ts";
 import { ProgressBar } from "../../terminal/progress-bar.ts";
+import { listenForQuitKey } from "../../terminal/quit-key.ts";
 import { ActivitySampler } from "./activity/sample-activity.ts";
 import { selectCensusReplica } from "./memory/census-policy.ts";
 import { takeCensus } from "./memory/take-census.ts";
@@ -25,9 +26,10 @@ const REFRESH_INTERVAL_MS = 2_000;
 export async function runTopCommand({ io, args, options }: Invocation): Promise<number> {
   const ctx = await openReadOnlyContext(io, options);
   const node = args[0] === undefined ? null : requireDataNode(ctx, args[0]);
-  const signal = createStopAbortSignal();
-  if (options.census) await takeCensusNow(ctx, io, node, signal);
   const isLive = io.terminal && options.json !== true;
+  using quitKey = listenForQuitKey(isLive && io.interactive);
+  const signal = AbortSignal.any([createStopAbortSignal(), quitKey.signal]);
+  if (options.census) await takeCensusNow(ctx, io, node, signal);
   const sampler = new ActivitySampler(ctx);
   for (;;) {
     const snapshot = await observeCluster(withIdleTimeout(ctx));
