@@ -235,9 +235,10 @@ export class Supervisor {
       const pids = processes.map((each) => each.pid).join();
       if (isObservationDue || pids !== this.lastPids) await this.observeAndReconcile(processes, tilted);
       this.lastPids = pids;
-      const canAct =
-        (await reconcileFailoverPause(this.ctx, this.snapshot)) === null && !tilted && this.snapshot !== null;
-      await this.nodeRestarter?.runPass(processes, this.snapshot, canAct);
+      const isPaused = (await reconcileFailoverPause(this.ctx, this.snapshot)) !== null;
+      const canAct = !tilted && this.snapshot !== null;
+      await this.nodeRestarter?.runPass(processes, this.snapshot, canAct && !isPaused);
+      // A pause concerns only the nodes. Clients still need the proxy, and operators the console and the alerts.
       await this.auxServiceRestarter?.runPass(listStartableServices(this.snapshot), null, canAct);
       if (now - this.lastHousekeepingAt >= HOUSEKEEPING_INTERVAL_MS) {
         this.lastHousekeepingAt = now;

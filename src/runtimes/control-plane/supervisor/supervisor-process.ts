@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { listProgramWords, PROGRAM_VARIABLE } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollUntil, systemClock, type Clock } from "../../../base/clock.ts";
@@ -199,7 +200,8 @@ function spawnSupervisor(topology: Topology, paths: StatePaths): { text: string 
     cwd: topology.baseDir,
     log: paths.log("supervisor"),
     paths,
-    env: getSupervisorEnv(topology),
+    // The supervisor passes the program name on to the console when it restarts that.
+    env: { ...getSupervisorEnv(topology), [PROGRAM_VARIABLE]: listProgramWords().join("\t") },
   });
   const exit: { text: string | null } = { text: null };
   child.once("error", (error) => (exit.text = error.message));
