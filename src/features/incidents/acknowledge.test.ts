@@ -87,3 +87,14 @@ it.each([
   await expect(acknowledge(["a", id])).rejects.toThrow(message);
   expect(await listOpen()).toHaveLength(1);
 });
+
+it("keeps the note of an operator who acknowledged the incident while the plan was shown", async () => {
+  const { store, acknowledge, listImpacts } = await setUp();
+  await expect(acknowledge(["a"], async () => void (await acknowledge(["a"])))).rejects.toThrow(
+    "ann has acknowledged it in the meantime",
+  );
+  expect((await store.readHistory()).filter(({ kind }) => kind === "acknowledged")).toHaveLength(1);
+  expect(await listImpacts("a")).toMatchObject([
+    { text: expect.stringContaining('replaces the note "checked"') },
+  ]);
+});

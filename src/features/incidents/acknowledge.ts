@@ -1,4 +1,4 @@
-import { UsageError } from "../../base/errors.ts";
+import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatList } from "../../cluster/cluster-view.ts";
 import { isFindingCode } from "../../cluster/finding-codes/finding-table.ts";
@@ -82,6 +82,7 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
   }),
   run: async (ctx, { reason, by, unpinBackup }, { incidents, savedWrites, copies }) => {
     const { store } = ctx.runtime;
+    assertNotAcknowledgedSince(incidents, await store.read(INCIDENTS_RECORD));
     // An incident stays open if any of these steps fails.
     for (const id of savedWrites) await deleteLostWritesEntry(store, { id });
     for (const copy of copies) await deleteSafetyCopy(ctx.runtime, copy);
@@ -99,10 +100,10 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
     // An incident that has since gained evidence of a loss needs another review.
     const isSelected = (incident: Incident) =>
       incidents.some((each) => each.id === incident.id && rankEvidence(each) === rankEvidence(incident));
-    await store.update(
-      INCIDENTS_RECORD,
-      (all) => all?.map((each) => (isSelected(each) ? { ...each, acknowledgment } : each)) ?? null,
-    );
+    await store.update(INCIDENTS_RECORD, (all) => {
+      assertNotAcknowledgedSince(incidents, all);
+      return all?.map((each) => (isSelected(each) ? { ...each, acknowledgment } : each)) ?? null;
+    });
     for (const { id, safetyCopy } of incidents) {
       const hasDeleted = savedWrites.includes(id) || copies.some((each) => each.id === safetyCopy);
       const cause = `${by}: ${reason}${hasDeleted ? "; its data was deleted" : ""}`;
@@ -116,6 +117,19 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
     };
   },
 };
+
+/** Throws if another operator has acknowledged one of the planned incidents in the meantime. */
+function assertNotAcknowledgedSince(planned: readonly Incident[], current: readonly Incident[] | null): void {
+  for (const { id, acknowledgment } of current ?? []) {
+    const before = planned.find((each) => each.id === id);
+    if (before === undefined || acknowledgment === undefined) continue;
+    if (acknowledgment.at !== before.acknowledgment?.at)
+      throw createRefusalError(
+        `acknowledging ${id}: ${acknowledgment.by} has acknowledged it in the meantime (${acknowledgment.reason})`,
+        "to replace that note, run the command again",
+      );
+  }
+}
 
 /** Returns one clause for each step of an acknowledgment. */
 export function listAcknowledgeSteps({ reason }: AcknowledgeRequest, plan: AcknowledgePlan): string[] {
@@ -147,9 +161,16 @@ function listImpacts(plan: AcknowledgePlan): Impact[] {
         `this unpins the backup ${id} in ${location}, which has the deleted keys; the retention policy may then delete it`,
     ),
   ];
+  const replacedNotes = plan.incidents.flatMap(({ id, acknowledgment }) =>
+    acknowledgment === undefined
+      ? []
+      : [
+          `this replaces the note "${acknowledgment.reason}" with which ${acknowledgment.by} has acknowledged ${id}`,
+        ],
+  );
   return [
     ...risks.map((text) => createDestructiveImpact("data", text)),
-    ...endedAlerts.map((text) => createDisruptiveImpact("data", text)),
+    ...[...endedAlerts, ...replacedNotes].map((text) => createDisruptiveImpact("data", text)),
   ];
 }
 

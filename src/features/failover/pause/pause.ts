@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { RESUME_LEASE_NAME } from "../../../cluster/failover-pause.ts";
+import { getActiveFailoverPause, RESUME_LEASE_NAME } from "../../../cluster/failover-pause.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
@@ -59,9 +59,11 @@ export const pauseFailoverOperation: Operation<FailoverPauseRequest, { steps: St
       const steps = isShown ? (await preparePause(ctx, await observeCluster(ctx), request)).steps : [];
       return { plan: { steps }, question: null };
     },
-    preview: async (_, { durationMs }, { steps }) => {
+    preview: async (ctx, { durationMs }, { steps }) => {
       const text = `automatic failover and restarts are disabled for ${formatDuration(durationMs)}; if the master fails, writes fail until the pause ends`;
-      return { steps: describeVisibleSteps(steps), impacts: [createDisruptiveImpact("failover", text)] };
+      const replaced = (await describeActivePause(ctx)).map((pause) => `this replaces ${pause}`);
+      const impacts = [text, ...replaced].map((each) => createDisruptiveImpact("failover", each));
+      return { steps: describeVisibleSteps(steps), impacts };
     },
     run: async (ctx, request) => {
       const { record, downSentinels, manualOverrides } = await pauseFailover(ctx, request);
@@ -95,12 +97,26 @@ export const resumeFailoverOperation: Operation<
     const hasSteps = isShown && (await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD)) !== null;
     return { plan: { steps: hasSteps ? planFailoverResume() : [] }, question: null };
   },
-  preview: async (_ctx, _request, { steps }) => ({ steps: describeVisibleSteps(steps), impacts: [] }),
+  preview: async (ctx, _, { steps }) => ({
+    steps: [
+      ...(await describeActivePause(ctx)).map((pause) => `end ${pause}`),
+      ...describeVisibleSteps(steps),
+    ],
+    impacts: [],
+  }),
   run: async (ctx, { expired }) => {
     const unrestored = await (expired ? resumeExpired(ctx) : resumeFailover(ctx));
     return { paused: unrestored !== null, problems: unrestored ?? [] };
   },
 };
+
+/** Names the active pause, if there is one, so that the confirmation of a preview does not cover another operator's pause. */
+async function describeActivePause({ runtime, clock }: Context): Promise<string[]> {
+  const pause = getActiveFailoverPause(await runtime.store.read(FAILOVER_PAUSE_RECORD), clock.now());
+  if (pause === null) return [];
+  const reason = pause.reason.replaceAll(/\s+/g, " ");
+  return [`the pause by ${pause.by}${reason === "" ? "" : ` (${reason})`}`];
+}
 
 /** Suspends automatic failover and the supervisor's repairs for a limited time. Replaces any active pause. */
 export async function pauseFailover(ctx: Context, request: FailoverPauseRequest): Promise<FailoverPausePlan> {
