@@ -45,10 +45,13 @@ export function getAvailabilityPeriods(
   const span = { fromMs: Math.min(toMs, fromMs), toMs };
   const shutdowns = findShutdownPeriods(history, toMs, recorded).map((each) => createPeriod(each, "stopped"));
   const restores = findRestorePeriods(history, toMs, recorded);
+  const planned = listPlannedOutages(history);
   const listPeriods = (check: keyof Availability) => {
     const periods = clipPeriods(recorded, span).filter((each) => each.check === check);
     const ok = periods.filter((each) => each.ok).map((each) => createPeriod(each, "ok"));
-    const failing = periods.filter((each) => !each.ok).map((each) => createPeriod(each, "failing"));
+    const failing = periods
+      .filter((each) => !each.ok)
+      .map((each) => createPeriod(explainPlannedOutage(each, planned), "failing"));
     const shortGaps = check === "writes" ? findShortWriteGaps(history, ok, failing) : [];
     // Periods overlap after the clock was set back. A failure then takes precedence.
     const overlays = [...restores, ...ok, ...failing, ...shortGaps, ...shutdowns];
@@ -127,6 +130,42 @@ function findShortWriteGaps(
     const isMeasured = paused === undefined && failing.some(overlaps);
     return ok.some(overlaps) && !isMeasured ? [createPeriod(gap, "failing")] : [];
   });
+}
+
+/** The time in which a successful switchover or restore may have interrupted writes. */
+export interface PlannedOutage extends TimeSpan {
+  /** The only node whose failures are planned, or null for all nodes. */
+  node: string | null;
+  reason: string;
+}
+
+/**
+ * Lists the planned write outages. Each lasts until the next probe after its operation, so that the part of an
+ * outage that the probe measures is within it.
+ */
+export function listPlannedOutages(history: readonly HistoryEvent[]): PlannedOutage[] {
+  return history.flatMap((event): PlannedOutage[] => {
+    const { kind, time, from = null, to, cause } = event;
+    if (kind !== "switchover" && kind !== "restore") return [];
+    const span = { fromMs: getOperationStart(event), toMs: time + MAX_PROBE_GAP_MS };
+    if (kind === "restore") return [{ ...span, node: null, reason: `restore (${cause})` }];
+    return from === null ? [] : [{ ...span, node: from, reason: `switchover from ${from} to ${to}` }];
+  });
+}
+
+/** Returns the planned outage that covers all of a failing write period. */
+export function findPlannedOutage(
+  { check, ok, fromMs, toMs, node }: RecordedPeriod,
+  planned: readonly PlannedOutage[],
+): PlannedOutage | undefined {
+  if (check !== "writes" || ok) return undefined;
+  return planned.find((each) => each.fromMs <= fromMs && toMs <= each.toMs && (each.node ?? node) === node);
+}
+
+/** Names the operation instead of its symptom, such as the fence on the old master. */
+function explainPlannedOutage(period: RecordedPeriod, planned: readonly PlannedOutage[]): RecordedPeriod {
+  const outage = findPlannedOutage(period, planned);
+  return outage === undefined ? period : { ...period, reason: outage.reason };
 }
 
 /** Returns the period from the first `vedette up` until the new cluster accepted writes, or null if the history begins later. */

@@ -2,9 +2,15 @@ import type { ReconstructedFailover } from "./failover-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import { findFirstStartup, findShutdownPeriods, type AvailabilityPeriods } from "./availability-periods.ts";
+import {
+  findFirstStartup,
+  findPlannedOutage,
+  findShutdownPeriods,
+  listPlannedOutages,
+  type AvailabilityPeriods,
+} from "./availability-periods.ts";
 import { dropSupersededProgress } from "./operation-progress.ts";
-import { toAvailabilityJson } from "./write-gaps.ts";
+import { formatSpanDuration, toAvailabilityJson } from "./write-gaps.ts";
 
 /**
  * An entry shown by `vedette history`: either a failover reconstructed from several sources, or an event as
@@ -68,21 +74,42 @@ export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record
  * Filters history events for human-readable output; `--json` shows all of them.
  *
  * Omits node starts that an operation's entry already covers, routine starts and stops of auxiliary services
- * such as exporters, superseded progress, the supervisor's availability checkpoints, and failed checks of a cluster that was still
- * starting.
+ * such as exporters, superseded progress, the supervisor's availability checkpoints, failed checks of a cluster that was still
+ * starting, and the write outage of a successful switchover or restore.
  */
 export function filterNotableEvents(topology: Topology, events: readonly HistoryEvent[]): HistoryEvent[] {
   const auxServiceIds = new Set<NodeId>(listAuxServices(topology).map(({ id }) => id));
   const downNodes = new Set<NodeId>();
   const stopped = [findFirstStartup(events, Infinity) ?? [], findShutdownPeriods(events, Infinity)].flat();
   const isStopped = (time: number) => stopped.some(({ fromMs, toMs }) => time >= fromMs && time <= toMs);
-  return dropSupersededProgress(events).filter(({ kind, node, time, periods }) => {
-    if (periods !== undefined) return kind !== "availability" && !isStopped(time);
+  const planned = findPlannedOutageEvents(events);
+  return dropSupersededProgress(events).filter((event) => {
+    const { kind, node, time, periods } = event;
+    if (periods !== undefined) return kind !== "availability" && !isStopped(time) && !planned.has(event);
     if (node === undefined || (kind !== "node-down" && kind !== "node-up")) return true;
     if (kind === "node-up") return downNodes.delete(node) && !auxServiceIds.has(node);
     downNodes.add(node);
     return !auxServiceIds.has(node);
   });
+}
+
+/** Returns the events of the write outages that are planned from start to end. A longer outage keeps all its events. */
+function findPlannedOutageEvents(events: readonly HistoryEvent[]): Set<HistoryEvent> {
+  const outages = listPlannedOutages(events);
+  const planned = new Set<HistoryEvent>();
+  let outage: HistoryEvent[] = [];
+  for (const event of events) {
+    if (event.kind !== "writes-stopped" && event.kind !== "writes-resumed") continue;
+    outage.push(event);
+    if (event.kind === "writes-stopped") continue;
+    const failing = outage.flatMap(({ periods }) => periods ?? []).filter(({ ok }) => !ok);
+    // Without its last period, the end of the outage was not observed.
+    const isComplete = failing.length === outage.length - 1 && failing.length > 0;
+    if (isComplete && failing.every((period) => findPlannedOutage(period, outages) !== undefined))
+      for (const each of outage) planned.add(each);
+    outage = [];
+  }
+  return planned;
 }
 
 /** The display columns of a history entry. A column that does not apply is an empty string. */
@@ -113,7 +140,9 @@ function formatFailoverRow({
     ["new master after", promoted],
     ["replicas reconnected after", reconfigured],
   ];
-  const timeTexts = times.flatMap(([label, ms]) => (ms === null ? [] : [`${label} ${Math.round(ms)} ms`]));
+  const timeTexts = times.flatMap(([label, ms]) =>
+    ms === null ? [] : [`${label} ${formatMeasuredTime(ms)}`],
+  );
   const by = initiator?.startsWith("vedette") === true ? `by ${initiator}` : "";
   return {
     kind,
@@ -125,7 +154,7 @@ function formatFailoverRow({
 
 function formatEventRow(event: HistoryEvent): HistoryRow {
   const { kind, node, from, to, epoch, cause, incident, remaining = [], durationsMs, by } = event;
-  const times = Object.entries(durationsMs ?? {}).map(([label, ms]) => `${label} ${Math.round(ms)} ms`);
+  const times = Object.entries(durationsMs ?? {}).map(([label, ms]) => `${label} ${formatMeasuredTime(ms)}`);
   return {
     kind,
     nodes: from !== undefined && to !== undefined ? `${from ?? "?"} → ${to ?? "?"}` : (node ?? ""),
@@ -138,6 +167,11 @@ function formatEventRow(event: HistoryEvent): HistoryRow {
       by === "supervisor" ? "" : `by ${by}`,
     ]),
   };
+}
+
+/** Formats a short duration in ms, so that the phases of a failover can be compared, and a long one in larger units. */
+function formatMeasuredTime(ms: number): string {
+  return ms < 10_000 ? `${Math.round(ms)} ms` : formatSpanDuration({ fromMs: 0, toMs: ms });
 }
 
 function joinNonEmpty(parts: readonly string[]): string {

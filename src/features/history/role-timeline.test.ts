@@ -98,3 +98,16 @@ it("shows a frozen node as unresponsive, also while it is still frozen", () => {
   ]);
   expect(describeTimeline(history, "redis-master", current)).toEqual(["master 60-0"]);
 });
+
+it("shows a node that was stopped on request as stopped, not as down", () => {
+  const history = [
+    createEvent(20, { kind: "node-down", node: "redis-slave-1", onRequest: true }),
+    createEvent(5, { kind: "node-up", node: "redis-slave-1" }),
+    createMonitoredEvent(90, 0),
+  ];
+  expect(describeTimeline(history, "redis-slave-1")).toEqual([
+    "replica 60-20",
+    "stopped 20-5",
+    "replica 5-0",
+  ]);
+});

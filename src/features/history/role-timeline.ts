@@ -6,7 +6,7 @@ import { isMasterChange } from "./failover-correlation.ts";
 import { overlayPeriods, type TimeSpan } from "./time-periods.ts";
 
 /**
- * A node's state in a timeline. It is `stopped` while the cluster was stopped on request, and `unknown` while the
+ * A node's state in a timeline. It is `stopped` while the node or the cluster was stopped on request, and `unknown` while the
  * supervisor could not monitor the cluster.
  */
 export type TimelineRole = "master" | "replica" | "down" | "unresponsive" | "stopped" | "unknown";
@@ -36,6 +36,11 @@ export function buildRoleTimelines(
   const restores = findRestorePeriods(history, now, recorded);
   const masters = listMasterPeriods(snapshot, events);
   const unresponsive = recorded.filter(({ check }) => check === "responsive");
+  const requestedStops = new Set(
+    events.flatMap(({ kind, node, time, onRequest }) =>
+      kind === "node-down" && onRequest ? `${node} ${time}` : [],
+    ),
+  );
   // The record ends at the last heartbeat. A state that lasted until then still holds.
   const withState = (spans: readonly TimeSpan[], state: TimelineRole) =>
     spans.map(({ fromMs, toMs }) => ({ fromMs, toMs: toMs === span.toMs ? now : toMs, state }));
@@ -45,7 +50,9 @@ export function buildRoleTimelines(
       const overlays = [
         ...withState(masters.filter(isOwn), "master"),
         ...withState(unresponsive.filter(isOwn), "unresponsive"),
-        ...withState(listDownPeriods(snapshot, status, events), "down"),
+        ...listDownPeriods(snapshot, status, events).flatMap((period) =>
+          withState([period], requestedStops.has(`${status.node} ${period.fromMs}`) ? "stopped" : "down"),
+        ),
         ...withState(unknown, "unknown"),
         ...withState(stopped, "stopped"),
         ...withState(restores, "down"),
