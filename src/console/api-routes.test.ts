@@ -19,6 +19,7 @@ function createApi(master: Partial<RedisStatus> = {}, replica: Partial<RedisStat
   const failovers = { error: "reading the logs: permission denied" };
   const watcher = {
     getView: async () => ({ snapshot, findings: [], writes: availability.writes, history: [], failovers }),
+    getRefreshedView: async () => ({ failovers }),
   };
   const app = new Hono();
   registerApiRoutes(

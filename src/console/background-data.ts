@@ -7,7 +7,7 @@ import {
   ClientRejectionTracker,
   summarizeSlowCommands,
   type RecentClientErrors,
-  type SlowCommandSummary,
+  type RecentSlowCommands,
 } from "../features/diagnostics/doctor/collect/client-activity.ts";
 import type { ReconstructedFailover } from "../features/history/failover-history.ts";
 import { readFailovers } from "../features/history/read-failovers.ts";
@@ -24,14 +24,16 @@ import type { ClusterNode, NodeId } from "../config/topology.ts";
 import { readNodeActivity, type NodeActivity } from "./node-activity.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { Clock } from "../base/clock.ts";
+import { BackgroundCache, type LoadResult } from "./background-cache.ts";
 
 /** The data that console pages show in addition to the cluster status. It is loaded in the background. */
 export interface SupplementalConsoleData {
   /** The failovers of the last 31 days. */
   failovers: LoadResult<ReconstructedFailover[]>;
   clients: LoadResult<RecentClientErrors>;
-  backups: LoadResult<BackupList>;
   // The remaining data is loaded only while a page asks for it.
+  /** @param intervalMs how often the page needs a new list; each one starts a process and reads the backup store */
+  getBackups: (intervalMs?: number) => LoadResult<BackupList>;
   /** @param rangeMs one of a few fixed values, because each has its own cache; the default is an hour */
   getMetrics: (rangeMs?: number) => LoadResult<RecentMetrics>;
   getAlerts: () => LoadResult<ActiveAlert[]>;
@@ -42,12 +44,14 @@ export interface SupplementalConsoleData {
   revision: string;
 }
 
+/** A part of the supplemental data for which a request can wait. `backups` includes the safety copies. */
+export type RefreshablePart = "failovers" | "clients" | "backups" | "metrics" | "top";
+
 /** The metric graphs of a time range, and the slow commands of the last hour. */
-export interface RecentMetrics {
+export interface RecentMetrics extends RecentSlowCommands {
   graphs: MetricGraph[];
   /** Why the Prometheus query failed and what to do. Null if it succeeded or Prometheus is not configured. */
   prometheusError: string | null;
-  slowCommands: SlowCommandSummary[];
 }
 
 /**
@@ -59,8 +63,6 @@ export type CliRunner = (...args: string[]) => Promise<string>;
 const MINUTE_MS = 60_000;
 /** The shortest reload interval. */
 const ON_DEMAND_INTERVAL_MS = 5_000;
-/** Alerts and logs that are overdue by this long were loaded for an earlier visit and are not shown. */
-const MAX_OVERDUE_MS = 30_000;
 const MONTH_MS = 31 * 24 * 60 * MINUTE_MS;
 
 /**
@@ -73,8 +75,10 @@ export class SupplementalConsoleDataLoader {
   private readonly backups: BackgroundCache<BackupList>;
   private readonly onDemand: Pick<
     SupplementalConsoleData,
-    "getMetrics" | "getAlerts" | "getSafetyCopies" | "getTop" | "getNodeActivity"
+    "getBackups" | "getMetrics" | "getAlerts" | "getSafetyCopies" | "getTop" | "getNodeActivity"
   >;
+  /** Each function waits until its part is current. */
+  readonly refresh: Record<RefreshablePart, () => Promise<unknown>>;
   private readonly clock: Clock;
   private readonly abortController = new AbortController();
   private loadCount = 0;
@@ -83,7 +87,12 @@ export class SupplementalConsoleDataLoader {
   constructor(ctx: Context, runCli: CliRunner, getSnapshot: () => Promise<Snapshot>) {
     const clock = (this.clock = ctx.clock);
     const createCache = <T>(intervalMs: number, read: () => Promise<T>) =>
-      new BackgroundCache(clock, intervalMs, read, () => void this.loadCount++);
+      new BackgroundCache<T>(
+        clock,
+        intervalMs,
+        () => captureLoadResult(read),
+        () => void this.loadCount++,
+      );
     const refusals = new ClientRejectionTracker(ctx);
     this.failovers = createCache(Infinity, () =>
       readFailovers(ctx, this.observed?.history ?? [], clock.now() - MONTH_MS),
@@ -94,14 +103,14 @@ export class SupplementalConsoleDataLoader {
     const { prometheus } = ctx.topology.monitoring ?? { prometheus: null };
     const lastHour = prometheus === null ? new InMemoryMetrics(ctx, getSnapshot) : null;
     void lastHour?.run(this.abortController.signal);
-    this.backups = createCache(10 * MINUTE_MS, async () =>
+    this.backups = createCache(15_000, async () =>
       parseBackupList(await runCli("backup", "list", "--skip-hidden", "--json"), clock.now()),
     );
     const loadMetrics = async (rangeMs: number): Promise<RecentMetrics> => ({
       ...(lastHour === null
         ? await loadPrometheusGraphs(ctx, rangeMs)
         : { graphs: lastHour.getGraphs(), prometheusError: null }),
-      slowCommands: await summarizeSlowCommands(ctx),
+      ...(await summarizeSlowCommands(ctx)),
     });
     const metrics = new Map<number, BackgroundCache<RecentMetrics>>();
     const activity = new Map<NodeId, BackgroundCache<NodeActivity>>();
@@ -122,14 +131,27 @@ export class SupplementalConsoleDataLoader {
       caches.set(key, cache);
       return cache;
     };
+    const getMetricsCache = (rangeMs = HOUR_MS) =>
+      getCache(metrics, rangeMs, 15_000, () => loadMetrics(rangeMs));
+    this.refresh = {
+      failovers: () => this.failovers.refresh(),
+      clients: () => this.clients.refresh(),
+      // A verification, another cluster or a lifecycle rule changes the store without a history event.
+      backups: () => {
+        void safetyCopies.refresh(0);
+        return this.backups.refresh(0);
+      },
+      metrics: () => getMetricsCache().refresh(),
+      top: () => top.refresh(),
+    };
     this.onDemand = {
-      getMetrics: (rangeMs = HOUR_MS) =>
-        getCache(metrics, rangeMs, 15_000, () => loadMetrics(rangeMs)).getLatest(),
-      getAlerts: () => alerts.getRecent(),
-      getSafetyCopies: () => safetyCopies.getRecent(),
-      getTop: () => top.getRecent(),
+      getBackups: (intervalMs) => this.backups.get(intervalMs),
+      getMetrics: (rangeMs) => getMetricsCache(rangeMs).get(),
+      getAlerts: () => alerts.get(),
+      getSafetyCopies: () => safetyCopies.get(),
+      getTop: () => top.get(),
       getNodeActivity: (node) =>
-        getCache(activity, node.id, ON_DEMAND_INTERVAL_MS, () => readNodeActivity(ctx, node)).getRecent(),
+        getCache(activity, node.id, ON_DEMAND_INTERVAL_MS, () => readNodeActivity(ctx, node)).get(),
     };
   }
 
@@ -139,15 +161,17 @@ export class SupplementalConsoleDataLoader {
 
   getLatest(snapshot: Snapshot, history: readonly HistoryEvent[]): SupplementalConsoleData {
     this.observed = { snapshot, history };
-    const isBackupEvent = ({ kind }: HistoryEvent) =>
+    const isBackupEvent = ({ kind, by }: HistoryEvent) =>
+      by.startsWith("vedette backup") ||
       ["backup", "restore", "archive-gap", "archive-damage", "missing-backups"].includes(kind);
     const linkedReplicaCount = snapshot.nodes.filter(({ link }) => link === "up").length;
+    // Loading failovers reads the logs of all nodes, so reload only when the history grows or the number of
+    // connected replicas changes.
+    this.failovers.setKey(`${history.length} ${history.at(-1)?.time} ${linkedReplicaCount}`);
+    this.backups.setKey(history.findLast(isBackupEvent)?.time);
     return {
-      // Loading failovers reads the logs of all nodes, so reload only when the history grows or the number of
-      // connected replicas changes.
-      failovers: this.failovers.getLatest(`${history.length} ${history.at(-1)?.time} ${linkedReplicaCount}`),
-      clients: this.clients.getLatest(),
-      backups: this.backups.getLatest(history.findLast(isBackupEvent)?.time),
+      failovers: this.failovers.get(),
+      clients: this.clients.get(),
       ...this.onDemand,
       revision: `${this.loadCount} ${Math.floor(this.clock.monotonic() / ON_DEMAND_INTERVAL_MS)}`,
     };
@@ -165,67 +189,21 @@ async function loadPrometheusGraphs(
   }
 }
 
+async function captureLoadResult<T>(read: () => Promise<T>): Promise<{ value: T } | { error: string }> {
+  try {
+    return { value: await read() };
+  } catch (error) {
+    return { error: describeLoadError(error) };
+  }
+}
+
 /** Describes an error, followed by the suggested next step if it has one. */
 function describeLoadError(error: unknown): string {
   const next = error instanceof VedetteError ? error.next : null;
   return next === null ? describeError(error) : `${describeError(error)}; ${next}`;
 }
 
-/**
- * The result of the latest background load: a value, an error message, or null before the first load
- * completes.
- */
-export type LoadResult<T> = { value: T } | { error: string } | null;
-
 /** Returns the value of a background load, or null if the load failed or has not completed yet. */
 export function getLoadedValue<T>(latest: LoadResult<T>): T | null {
   return latest !== null && "value" in latest ? latest.value : null;
-}
-
-/**
- * Caches a value that is too slow to load during a cluster observation. It reloads in the background at its
- * own interval, so callers never wait.
- */
-class BackgroundCache<T> {
-  private last: LoadResult<T> = null;
-  private reloadAt = -Infinity;
-  private key: unknown;
-  private isReading = false;
-
-  /** @param intervalMs the time from the end of one load to the start of the next */
-  constructor(
-    private readonly clock: Clock,
-    private readonly intervalMs: number,
-    private readonly read: () => Promise<T>,
-    private readonly onRead: () => void,
-  ) {}
-
-  /**
-   * Returns the cached result, and starts a reload if the interval has elapsed.
-   * @param key a value that differs from the key of the previous load triggers a reload immediately
-   */
-  getLatest(key: unknown = null): LoadResult<T> {
-    if (!this.isReading && (this.clock.monotonic() >= this.reloadAt || key !== this.key))
-      void this.reload(key);
-    return this.last;
-  }
-
-  /** Like `getLatest`, but returns null instead of a result that is long overdue. */
-  getRecent(): LoadResult<T> {
-    const latest = this.getLatest();
-    return this.clock.monotonic() > this.reloadAt + MAX_OVERDUE_MS ? null : latest;
-  }
-
-  private async reload(key: unknown): Promise<void> {
-    this.isReading = true;
-    this.key = key;
-    try {
-      this.last = { value: await this.read() };
-    } catch (error) {
-      this.last = { error: describeLoadError(error) };
-    }
-    this.reloadAt = this.clock.monotonic() + this.intervalMs;
-    this.isReading = false;
-    this.onRead();
-  }
 }

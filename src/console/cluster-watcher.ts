@@ -18,6 +18,7 @@ import type { HistoryEvent } from "../state/history-file.ts";
 import {
   SupplementalConsoleDataLoader,
   type CliRunner,
+  type RefreshablePart,
   type SupplementalConsoleData,
 } from "./background-data.ts";
 import {
@@ -45,6 +46,8 @@ const PROBE_INTERVAL_MS = 500;
 const FOLLOW_INTERVAL_MS = 250;
 /** A page request waits this long for a poll if the last view is older than that. */
 const PAGE_WAIT_MS = 1_500;
+/** How long a page request and an API request wait for supplemental data. */
+const REFRESH_WAIT_MS = { page: 1_500, api: 30_000 };
 /** After this long without a completed poll, all answers and the state of every node are unknown. */
 const VIEW_MAX_AGE_MS = 5_000;
 const REPLY_READ_GRACE_MS = 10;
@@ -129,12 +132,21 @@ export class ConsolePageModelProvider {
   /**
    * Returns the view for a page. Unlike `getView`, it does not wait for hung nodes: it marks them, and reports
    * the answers that they leave open as unknown.
+   * @param part data that is loaded again for this request. If that is slow, the page gets it as an update.
    */
-  async getLiveView(): Promise<ConsolePageModel> {
+  async getLiveView(part?: RefreshablePart): Promise<ConsolePageModel> {
     const { clock } = this.ctx;
     const isRecent = this.latest !== null && clock.monotonic() - this.latest.endedAt < PAGE_WAIT_MS;
     await Promise.race([this.refresh(), clock.sleep(isRecent ? UNRESPONSIVE_AFTER_MS : PAGE_WAIT_MS)]);
-    return this.buildLiveView();
+    if (part === undefined) return this.buildLiveView();
+    await this.waitForRefresh(part, REFRESH_WAIT_MS.page);
+    return this.addLatestData(await this.buildLiveView());
+  }
+
+  /** Returns a view in which `part` is current, or null if loading it takes too long. */
+  async getRefreshedView(part: RefreshablePart): Promise<ConsolePageModel | null> {
+    const view = await this.getView();
+    return (await this.waitForRefresh(part, REFRESH_WAIT_MS.api)) ? this.addLatestData(view) : null;
   }
 
   /**
@@ -177,6 +189,19 @@ export class ConsolePageModelProvider {
     this.endpoints.close();
     this.pool.close();
     this.writePool.close();
+  }
+
+  /** Returns false if the part is still loading after `timeoutMs`. */
+  private async waitForRefresh(part: RefreshablePart, timeoutMs: number): Promise<boolean> {
+    const done = new AbortController();
+    const refreshed = this.backgroundData.refresh[part]().then(() => true);
+    const timedOut = this.ctx.clock.sleep(timeoutMs, done.signal).then(() => false);
+    return Promise.race([refreshed, timedOut]).finally(() => done.abort());
+  }
+
+  private addLatestData(view: ConsolePageModel): ConsolePageModel {
+    const { snapshot, history } = this.latest?.view ?? view;
+    return { ...view, ...this.backgroundData.getLatest(snapshot, history) };
   }
 
   /** Starts the poll, the pings and the write probe if they are due, and waits for them. */

@@ -22,7 +22,12 @@ let password: string;
 let startedJobs: { job: ConsoleJobCliArgs; by: string; preview: ConsoleJobPreview }[];
 let jobState: "running" | "done";
 /** The state that the fake job runner previews. */
-let cluster: { master: string; bestReplica: string; refusal: VedetteError | null };
+let cluster: {
+  master: string;
+  bestReplica: string;
+  refusal: VedetteError | null;
+  plan?: Partial<ConsoleJobPreview>;
+};
 
 beforeEach(() => {
   [now, sleepsMs, password, startedJobs] = [FIXTURE_NOW, [], "secret-1", []];
@@ -56,7 +61,13 @@ function createApp(
         if (cluster.refusal !== null) throw cluster.refusal;
         const to = args[1] === "--to" ? args[2]! : cluster.bestReplica;
         const impacts = listSwitchoverImpacts(topology, cluster.master, to);
-        return { steps: ["move it"], impacts, to, question: { text: "Move it?", answer: "name" } as const };
+        return {
+          steps: ["move it"],
+          impacts,
+          to,
+          question: { text: "Move it?", answer: "name" } as const,
+          ...cluster.plan,
+        };
       },
       start: (job: ConsoleJobCliArgs, by: string, preview: ConsoleJobPreview) => {
         startedJobs.push({ job, by, preview });
@@ -82,6 +93,7 @@ function createApp(
     getView: async () => view,
     follow: async function* () {},
     getLiveView: async () => view,
+    getRefreshedView: async () => view,
     events: async function* () {},
     getKeyPrefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
     getMonthReport: async () => null,
@@ -220,6 +232,43 @@ it("starts a job only after its preview was shown and the cluster name was confi
   const response = await confirm();
   expect([response.status, response.headers.get("location")]).toEqual([303, "/jobs/1-switchover"]);
   expect(startedJobs).toMatchObject([{ by: "Anna", preview: { to: "redis-slave-1" } }]);
+});
+
+it.each([{ steps: ["move it", "set maxmemory 1gb"] }, { config: "maxmemory: 1gb" }])(
+  "asks again if the plan has the same impacts but now has %j",
+  async (plan) => {
+    const confirm = await previewSwitchover(createApp());
+    cluster.plan = plan;
+    expect(await (await confirm()).text()).toContain("have changed since the preview");
+    expect(startedJobs).toEqual([]);
+  },
+);
+
+it("forbids caching of every page and API response", async () => {
+  const app = createApp();
+  const headers = { cookie: await logIn(app) };
+  for (const path of [
+    "/",
+    "/jobs",
+    "/job/stop",
+    "/report",
+    "/api/status",
+    "/api/backups",
+    "/readiness",
+    "/none",
+  ])
+    expect((await app.request(`${ORIGIN}${path}`, { headers })).headers.get("cache-control"), path).toBe(
+      "no-store",
+    );
+});
+
+it("offers neither a login nor the Memory page in a console without a password", async () => {
+  const app = createApp("127.0.0.1", "off", {}, "viewer");
+  const page = await (
+    await app.request(`${ORIGIN}/nodes`, { headers: { cookie: await openLink(app) } })
+  ).text();
+  expect(page).toContain('href="/jobs"');
+  expect(page).not.toMatch(/href="\/(?:login|memory)/);
 });
 
 it("starts a job once if its confirmation is submitted again while it runs", async () => {
@@ -486,7 +535,7 @@ it.each(["/", "/memory", "/report", "/api/status", "/api/memory", "/api/backups"
   "answers %s with the reason and the remedy of an expected failure",
   async (path) => {
     const fail = () => Promise.reject(new VedetteError("<b> is down", { next: advise`run ${vedette`up`}` }));
-    const watcher = { getView: fail, getLiveView: fail, getMonthReport: fail };
+    const watcher = { getView: fail, getLiveView: fail, getRefreshedView: fail, getMonthReport: fail };
     const app = createApp("127.0.0.1", "off", watcher);
     const cookie = await logIn(app);
     const response = await app.request(`${ORIGIN}${path}`, { headers: { cookie } });

@@ -103,11 +103,17 @@ export function createConsoleApp(
       strictTransportSecurity: false,
     }),
   );
+  // Otherwise the Back button would show a page after the logout, or a state that has long changed.
+  app.use((request, next) => {
+    request.header("cache-control", "no-store");
+    return next();
+  });
   const jobMenu = renderJobMenu(deps.exposure !== "direct");
   app.use(contextStorage(), (request, next) => {
     const isLoggedIn = sessions.find(request)?.role === "operator";
+    const login = isLoggedIn ? "active" : deps.exposure === "viewer" ? "impossible" : "possible";
     const menu = canRunJobs(request) ? jobMenu : null;
-    const masthead = renderMasthead(topology.name, request.req.path, menu, isLoggedIn);
+    const masthead = renderMasthead(topology.name, new URL(request.req.url), menu, login);
     request.set("frame", { cluster: topology.name, masthead });
     return next();
   });
@@ -121,6 +127,11 @@ export function createConsoleApp(
   registerPageRoutes(app, topology, watcher, streams, canRunJobs);
   app.get("/finding/:code", (request) => {
     const page = renderFindingHelpPage(request.req.param("code"));
+    return page === null ? request.notFound() : request.html(page);
+  });
+  app.get("/docs/*", async (request) => {
+    const { renderDocPage } = await import("./doc-pages.ts");
+    const page = renderDocPage(request.req.path.slice("/docs/".length));
     return page === null ? request.notFound() : request.html(page);
   });
   app.get("/report", async (request) => {

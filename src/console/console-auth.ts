@@ -8,7 +8,7 @@ import type { Context } from "../engine/context.ts";
 import { isLoginRequired, type ConsoleSettings } from "../config/settings/console-settings.ts";
 import type { Topology } from "../config/topology.ts";
 import { renderStaticConsolePage, type Html } from "../html/html.ts";
-import { sanitizeInputLine } from "./jobs.ts";
+import { addJobInput, sanitizeInputLine } from "./jobs.ts";
 import { LoginLog } from "./console-log.ts";
 import { isSameSecret } from "../base/secret-comparison.ts";
 
@@ -31,6 +31,7 @@ const PROBE_PATH_PATTERN = /^\/(?:readiness|(?:primary|replica)\/[^/]+)$/;
 const KEY_NAME_PATHS = new Set(["/memory", "/live/memory", "/api/memory"]);
 
 const WRONG_PASSWORD_MESSAGE = "Incorrect password.";
+const MISSING_NAME_MESSAGE = "Enter your name, so that the history shows who ran an action.";
 const SESSION_EXPIRED_MESSAGE = "Your session has expired; log in again, or open a new read-only link.";
 
 /** Returns true for the paths that need no session. Behind a Service, the cluster's health checks need one too. */
@@ -66,7 +67,10 @@ export function installAuthMiddleware(
     if (session !== null) return next();
     // A job form is submitted by a browser whose session has ended since the form was shown.
     if (method === "POST" && path.startsWith("/job/"))
-      return request.redirect(`${getLoginUrl(path)}&expired`, 303);
+      return request.redirect(
+        `${getLoginUrl(addJobInput(path, await request.req.parseBody()))}&expired`,
+        303,
+      );
     // A probe would follow a redirect to the login page, and count it as success.
     if (method !== "GET" || PROBE_PATH_PATTERN.test(path) || /^\/(?:api|live)\/|^\/openapi/.test(path))
       return request.text("authentication required; log in at /login\n", 401);
@@ -94,7 +98,7 @@ export function registerAuthRoutes(
     returnPath: string,
     name: string,
     problem: string | null,
-    status: 200 | 401,
+    status: 200 | 400 | 401,
   ) => request.html(renderLoginPage(topology.name, exposure, returnPath, name, problem), status);
   app.get("/login", (request) => {
     const returnPath = sanitizeReturnPath(request.req.query("to"));
@@ -114,6 +118,9 @@ export function registerAuthRoutes(
       return respondWithLoginPage(request, returnPath, name, WRONG_PASSWORD_MESSAGE, 401);
     }
     throttle.reset();
+    // A script may omit the field.
+    if (form["name"] !== undefined && name === "")
+      return respondWithLoginPage(request, returnPath, name, MISSING_NAME_MESSAGE, 400);
     sessions.start(request, "operator", name || "unknown user");
     loginLog.logSuccess(request, "operator", name || "unknown user");
     return request.redirect(returnPath, 303);
@@ -165,11 +172,11 @@ export function getOperatorSession(request: Request, sessions: SessionStore): Co
  * `//example.com`.
  */
 function sanitizeReturnPath(returnPath: unknown): string {
-  return typeof returnPath === "string" && /^\/(?![/\\])[\w/.?=&%-]*$/.test(returnPath) ? returnPath : "/";
+  return typeof returnPath === "string" && /^\/(?![/\\])[\w/.?=&%+*-]*$/.test(returnPath) ? returnPath : "/";
 }
 
 function sanitizeUserName(input: unknown): string {
-  return typeof input === "string" ? sanitizeInputLine(input, 60) : "";
+  return typeof input === "string" && /[\p{L}\p{N}]/u.test(input) ? sanitizeInputLine(input, 60) : "";
 }
 
 // These pages need no login, so they omit the program name, which may contain the path of the configuration file.
@@ -192,10 +199,15 @@ function renderLoginPage(
   name: string,
   problem: string | null,
 ) {
+  const explanation = KEY_NAME_PATHS.has(returnPath)
+    ? html`<p>The Memory page shows key names, which are application data, so it needs the password.</p>`
+    : returnPath.startsWith("/job/")
+      ? html`<p>Actions change the cluster, so they need the password.</p>`
+      : null;
   return renderStaticConsolePage(
     `Log in to ${cluster}`,
     html`<form method="post" action="/login">
-      ${problem === null ? null : html`<p class="refused" role="alert">${problem}</p>`}
+      ${explanation} ${problem === null ? null : html`<p class="refused" role="alert">${problem}</p>`}
       <label
         >Your name (recorded in the history)
         <input

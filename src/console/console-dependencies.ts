@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { createHmac } from "node:crypto";
 import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { promisify } from "node:util";
 import * as z from "zod";
 import type { ConsoleDependencies } from "./console-app.ts";
@@ -94,15 +95,17 @@ const dryRunOutputSchema = z.object({
 
 /** Plans and runs the console's jobs by spawning the `vedette` CLI. */
 export class CliJobRunner extends ConsoleJobFileStore implements ConsoleJobRunner {
-  async preview({ name, args }: ConsoleJobCliArgs): Promise<ConsoleJobPreview> {
+  async preview({ name, args }: ConsoleJobCliArgs, by?: string): Promise<ConsoleJobPreview> {
     const { staticSteps } = getJobDefinition(name);
     if (staticSteps !== undefined) return { steps: [...staticSteps], impacts: [], question: null };
     const { topology } = this;
     const command = buildCliArgs(topology, [...args, "--dry-run", "--json", "--progress"]);
     try {
-      const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: topology.baseDir });
+      const config = topology.file === null ? null : readText(resolve(topology.baseDir, topology.file));
+      const options = { cwd: topology.baseDir, env: { ...process.env, VEDETTE_FOR: by } };
+      const { stdout } = await promisify(execFile)(process.execPath, command, options);
       const { preview, question, to } = dryRunOutputSchema.parse(JSON.parse(stdout));
-      return { ...preview, question, ...(to !== undefined && { to }) };
+      return { ...preview, question, ...(to !== undefined && { to }), ...(config !== null && { config }) };
     } catch (cause) {
       const stderr = (cause as { stderr?: unknown }).stderr;
       const failure = typeof stderr === "string" ? parseJobLog(stderr).failure : null;

@@ -10,6 +10,8 @@ import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
 import { listJobResultFacts, parseJobLog, type JobFailure } from "./job-output.ts";
 import {
+  addJobInput,
+  digestPlan,
   getJobDefinition,
   getJobFormUrl,
   getJobSeverity,
@@ -65,7 +67,6 @@ export function renderJobMenu(isInPod: boolean): Html {
       ${jobs.map(([name, { title, description, severity }]) =>
         renderActionLink(`/job/${name}`, title, description, severity),
       )}
-      ${renderActionLink("/jobs", "Job history", "Show recent jobs and their results.", null)}
     </nav>`;
 }
 
@@ -158,12 +159,14 @@ export function renderJobRefusal(topology: Topology, form: JobFormState, failure
 export function renderJobPreview(
   topology: Topology,
   { name, input, token }: JobFormState,
-  { steps, impacts, question }: ConsoleJobPreview,
+  preview: ConsoleJobPreview,
   problem: string | null = null,
 ): Html {
+  const { steps, impacts, question } = preview;
   const severity = getJobSeverity(impacts);
   const title = formatJobTitle(name, input);
-  const fields = { ...input, token, confirmed: impacts.map(({ text }) => text).join("\n") };
+  const confirmed = [digestPlan(name, preview), ...impacts.map(({ text }) => text)].join("\n");
+  const fields = { ...input, token, confirmed };
   return renderActionPage(
     title,
     html`${problem === null ? null : renderProblem(problem)}
@@ -187,6 +190,7 @@ export function renderJobPreview(
           <button class="button ${severity === "destructive" ? "danger" : "primary"}">
             Confirm: ${title}
           </button>
+          <a class="button" href="${addJobInput(`/job/${name}`, input)}">Edit</a>
           <a class="button" href="/">Cancel</a>
         </div>
       </form>`,
@@ -199,7 +203,7 @@ export function renderJobProgress(job: ConsoleJobStatus): Html {
   const { name, input, title } = parseJobCommand(job);
   const { progress, failure } = parseJobLog(job.log);
   const facts = name === null ? [] : listJobResultFacts(name, job.result);
-  const retryUrl = `/job/${name}${input.node === undefined ? "" : `?node=${input.node}`}${input.incident === undefined ? "" : `?incident=${input.incident}`}`;
+  const retryUrl = addJobInput(`/job/${name}`, { ...input, reason });
   return html`<h1>${title} ${renderState(state)}</h1>
     <p class="job-description">
       Started by ${by} at ${formatDateAndMinute(at)}${reason === "" ? "" : `: ${reason}`}
@@ -271,7 +275,7 @@ export function renderJobList(jobs: readonly ConsoleJobStatus[]): Html {
   return renderActionPage(
     "Job history",
     jobs.length === 0
-      ? html`<p>No jobs have run yet. Start one from the Actions menu.</p>`
+      ? html`<p>No jobs have run yet. A job is an action that an operator has confirmed in this console.</p>`
       : html`<ul class="card job-list">
           ${jobs.map(renderItem)}
         </ul>`,
@@ -323,7 +327,7 @@ function formatJobTitle(name: JobName, { node = "", to = "", incident }: JobForm
   return `${capitalize(name)} ${node === "" ? "all nodes" : node}`;
 }
 
-/** Recovers a job's action and node from its command line. `name` is null if this version has no such action. */
+/** Recovers a job's action and fields from its command line. `name` is null if this version has no such action. */
 function parseJobCommand({ argv }: ConsoleJobStatus): {
   name: JobName | null;
   input: JobFormValues;
@@ -332,7 +336,8 @@ function parseJobCommand({ argv }: ConsoleJobStatus): {
   const [name = "", first, second] = argv;
   if (!isJobName(name)) return { name: null, input: {}, title: `vedette ${name}` };
   const input: JobFormValues = {};
-  if (first === "--to" && second !== undefined) input.to = second;
+  if ((first === "--to" || first === "--for") && second !== undefined)
+    input[first === "--to" ? "to" : "for"] = second;
   else if (first !== undefined && !first.startsWith("--"))
     input[name === "acknowledge" ? "incident" : "node"] = first;
   return { name, input, title: formatJobTitle(name, input) };
@@ -349,14 +354,9 @@ function renderSentence(clause: Advice): Html {
   return renderRemedy(typeof last === "string" && /[.?]$/.test(last) ? parts : [...parts, "."]);
 }
 
-function renderActionLink(
-  url: string,
-  title: string,
-  description: string,
-  severity: JobSeverity | null,
-): Html {
+function renderActionLink(url: string, title: string, description: string, severity: JobSeverity): Html {
   return html`<a class="action-link ${severity}" href="${url}">
-    <b>${title}</b> ${severity === null ? null : renderSeverity(severity)} <small>${description}</small>
+    <b>${title}</b> ${renderSeverity(severity)} <small>${description}</small>
   </a>`;
 }
 

@@ -5,12 +5,14 @@ import type { Context } from "../engine/context.ts";
 import { findUnconfirmedImpact } from "../engine/operation.ts";
 import { getOperatorSession, getLoginUrl, type SessionStore } from "./console-auth.ts";
 import {
-  JOB_FIELDS,
+  addJobInput,
+  digestPlan,
   isJobName,
   listUnknownNodeProblems,
   parseJobFormToCliArgs,
   type ConsoleJobRunner,
-  type JobFormValues,
+  readJobInput,
+  type JobName,
   type ConsoleJobPreview,
 } from "./jobs.ts";
 import {
@@ -60,11 +62,11 @@ export function registerJobRoutes(
     const form = await request.req.parseBody();
     const session = getOperatorSession(request, sessions);
     if (session === null || !sessions.isCsrfToken(session, form["token"]))
-      return request.html(renderExpiredSession(getLoginUrl(`/job/${name}`)), 403);
+      return request.html(renderExpiredSession(getLoginUrl(addJobInput(`/job/${name}`, form))), 403);
     const formState = { name, input: readJobInput(form), token: session.csrfToken };
     const job = parseJobFormToCliArgs(topology, name, formState.input);
     if (Array.isArray(job)) return request.html(renderJobForm(topology, formState, job), 400);
-    const preview = await jobRunner.preview(job).catch((error: unknown) => {
+    const preview = await jobRunner.preview(job, session.name).catch((error: unknown) => {
       if (error instanceof VedetteError) return error;
       throw error;
     });
@@ -81,7 +83,7 @@ export function registerJobRoutes(
     // load.
     if (preview.to !== undefined) formState.input.to = preview.to;
     if (form["confirmed"] === undefined) return request.html(renderJobPreview(topology, formState, preview));
-    const problem = findConfirmationProblem(form, preview, topology.name);
+    const problem = findConfirmationProblem(name, form, preview, topology.name);
     if (problem !== null) return request.html(renderJobPreview(topology, formState, preview, problem), 409);
     const id = jobRunner.start(job, session.name, preview);
     ctx.report(`${session.name} started job ${id}`, {
@@ -128,28 +130,25 @@ async function* streamJobProgress(
 }
 
 /**
- * Returns the reason to reject a job's confirmation, or null: the plan has gained an impact since the preview,
+ * Returns the reason to reject a job's confirmation, or null: the plan has changed since the preview,
  * or the typed cluster name is wrong.
  */
 function findConfirmationProblem(
+  name: JobName,
   { confirmed, sure }: Record<string, unknown>,
-  { impacts }: ConsoleJobPreview,
+  preview: ConsoleJobPreview,
   cluster: string,
 ): string | null {
-  const confirmedImpacts = typeof confirmed === "string" ? confirmed.split(/\r?\n/) : [];
+  const [digest, ...confirmedImpacts] = typeof confirmed === "string" ? confirmed.split(/\r?\n/) : [];
   const unconfirmed = findUnconfirmedImpact(
-    impacts.map(({ text }) => text),
+    preview.impacts.map(({ text }) => text),
     confirmedImpacts,
   );
   if (unconfirmed !== undefined)
     return `Nothing was changed, because the plan has a new effect since the preview: ${unconfirmed}. Review the updated plan and confirm again.`;
+  if (digest !== digestPlan(name, preview))
+    return "Nothing was changed, because the steps or vedette.yaml have changed since the preview. Review the updated plan and confirm again.";
   return sure === cluster
     ? null
     : `The name that you typed does not match the cluster name (${cluster}). Nothing was changed.`;
-}
-
-function readJobInput(form: Record<string, unknown>): JobFormValues {
-  const input: JobFormValues = {};
-  for (const field of JOB_FIELDS) if (typeof form[field] === "string") input[field] = form[field];
-  return input;
 }

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { isCommandPart, type Remedy } from "../base/remedy.ts";
 import { Incident } from "../cluster/incident.ts";
 import { findNode, type Topology } from "../config/topology.ts";
@@ -6,7 +7,7 @@ import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";
 import type { ConfirmationPrompt, Impact, OperationPreview } from "../engine/operation.ts";
 
 /** The names of the fields that a job form can contain. */
-export const JOB_FIELDS = ["to", "node", "for", "incident", "reason"] as const;
+const JOB_FIELDS = ["to", "node", "for", "incident", "reason"] as const;
 type JobField = (typeof JOB_FIELDS)[number];
 
 /** How much an action affects clients: not at all, or as much as its most severe impact. */
@@ -24,6 +25,8 @@ interface JobDefinition {
   takesReason?: true;
   /** True if the reason is the job's purpose: a note, which the form requires. */
   needsNote?: true;
+  /** True if the steps contain times that change between two previews. Only the impacts must then be confirmed. */
+  hasVaryingSteps?: true;
   /** The steps of a harmless command that has no `--dry-run`. */
   staticSteps?: readonly string[];
 }
@@ -45,6 +48,7 @@ export const JOB_DEFINITIONS = {
     description: "Suspend automatic failover for maintenance. The pause expires automatically.",
     severity: "disruptive",
     fields: ["for", "reason"],
+    hasVaryingSteps: true,
     takesReason: true,
   },
   resume: {
@@ -110,6 +114,19 @@ export function isJobName(name: string): name is JobName {
 
 /** The values of a job's fields, from a submitted form or a link's query string. */
 export type JobFormValues = Partial<Record<JobField, string>>;
+
+/** Returns the job's fields among the values of a form or a query string. */
+export function readJobInput(form: Record<string, unknown>): JobFormValues {
+  const input: JobFormValues = {};
+  for (const field of JOB_FIELDS) if (typeof form[field] === "string") input[field] = form[field];
+  return input;
+}
+
+/** Returns the URL of the job form at `path`, filled in with the job's fields among these values. */
+export function addJobInput(path: string, form: Record<string, unknown>): string {
+  const query = new URLSearchParams(Object.entries(readJobInput(form)).filter(([, value]) => value !== ""));
+  return query.size === 0 ? path : `${path}?${query.toString()}`;
+}
 
 export interface ConsoleJobCliArgs {
   name: JobName;
@@ -197,8 +214,21 @@ export function getJobFormUrl(remedy: Remedy): string | null {
 export interface ConsoleJobPreview extends OperationPreview {
   /** The replica that a switchover would promote. */
   to?: string;
+  /** The text of vedette.yaml. A step that applies it does not name the values. */
+  config?: string;
   /** The confirmation prompt. Null if the job causes no loss and needs no confirmation. */
   question: ConfirmationPrompt | null;
+}
+
+/**
+ * Returns a digest of a plan's steps and configuration, so that a confirmation applies only to the plan that was shown.
+ * It is empty if the steps are fixed or there are none.
+ */
+export function digestPlan(name: JobName, { steps, config }: ConsoleJobPreview): string {
+  const { staticSteps, hasVaryingSteps } = getJobDefinition(name);
+  if (staticSteps !== undefined || steps.length === 0) return "";
+  const compared = hasVaryingSteps ? [] : steps.toSorted();
+  return hash("sha256", JSON.stringify([compared, config]));
 }
 
 /** Returns the severity of a plan with these impacts. */
@@ -213,7 +243,7 @@ export interface ConsoleJobRunner {
    * Previews a job without changing anything. Throws with the command's own error message if the job is
    * currently not allowed.
    */
-  preview(job: ConsoleJobCliArgs): Promise<ConsoleJobPreview>;
+  preview(job: ConsoleJobCliArgs, userName?: string): Promise<ConsoleJobPreview>;
   /**
    * Starts a job's command and returns the job ID.
    * @param preview the plan that the user confirmed; the command refuses to run if it has any other impact.

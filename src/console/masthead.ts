@@ -1,6 +1,7 @@
 import { html, raw } from "hono/html";
 import { VERSION } from "../base/version.ts";
 import type { Html } from "../html/html.ts";
+import { getLoginUrl } from "./console-auth.ts";
 
 const SECTIONS = {
   "/": "Overview",
@@ -11,6 +12,9 @@ const SECTIONS = {
   "/incidents": "Incidents",
   "/backups": "Backups",
   "/alerts": "Alerts",
+  "/jobs": "Jobs",
+  "/report": "Report",
+  "/wall": "Wall",
 };
 
 /** Renders the product name, the version and the cluster name. */
@@ -20,26 +24,30 @@ export function renderBrand(cluster: string): Html {
 
 /**
  * Renders the bar at the top of every page.
- * @param path the path of the current page
+ * @param url the URL of the current page
  * @param jobMenu null for a read-only session
- * @param isLoggedIn true if the user logged in with the password
+ * @param login `active` if the user logged in with the password, `impossible` if the console has none
  */
 export function renderMasthead(
   cluster: string,
-  path: string,
+  { pathname, search }: URL,
   jobMenu: Html | null,
-  isLoggedIn: boolean,
+  login: "active" | "possible" | "impossible",
 ): Html {
-  const currentSection = `/${path.split("/")[1]}`;
-  const renderLink = (href: string, label: string) =>
-    html`<a href="${href}" ${href === currentSection ? raw('aria-current="page"') : ""}>${label}</a>`;
-  const links = Object.entries(SECTIONS).map(([href, label]) => renderLink(href, label));
+  const currentSection = `/${pathname.split("/")[1]}`;
+  const links = Object.entries(SECTIONS)
+    .filter(([href]) => href !== "/memory" || login !== "impossible")
+    .map(
+      ([href, label]) =>
+        html`<a href="${href}" ${href === currentSection ? raw('aria-current="page"') : ""}>${label}</a>`,
+    );
+  const offersLogin = login === "possible" && !["/login", "/share"].includes(currentSection);
   return html`<header class="masthead">
     ${renderBrand(cluster)}
     <nav class="tabs" aria-label="Pages">${links}</nav>
     <div class="tools">
-      ${renderLink("/report", "Report")}<a href="/wall">Wall</a>${jobMenu}
-      ${isLoggedIn ? html`<form method="post" action="/logout"><button>Log out</button></form>` : null}
+      ${jobMenu} ${offersLogin ? html`<a href="${getLoginUrl(pathname + search)}">Log in</a>` : null}
+      ${login === "active" ? html`<form method="post" action="/logout"><button>Log out</button></form>` : null}
     </div>
   </header>`;
 }

@@ -2,6 +2,7 @@ import type { Context as Request, Hono } from "hono";
 import { html, raw } from "hono/html";
 import type { Topology } from "../config/topology.ts";
 import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, renderStaleNotice, type Html } from "../html/html.ts";
+import type { RefreshablePart } from "./background-data.ts";
 import type { ConsolePageModel, ConsolePageModelProvider } from "./cluster-watcher.ts";
 import { CONSOLE_LIMITS, type SseStreamServer } from "./console-limits.ts";
 import { renderAlertsPage } from "./pages/alerts-page.ts";
@@ -28,6 +29,8 @@ interface LivePage {
   isWall?: true;
   /** The URL of a script that only this page needs. */
   script?: string;
+  /** The data that each request of the page loads again. */
+  refreshes?: RefreshablePart;
 }
 
 const LIVE_PAGES: Record<string, LivePage> = {
@@ -38,7 +41,7 @@ const LIVE_PAGES: Record<string, LivePage> = {
   "/memory": { title: "Memory and load", render: renderMemoryPage, script: "/charts.js" },
   "/events": { title: "Events", render: renderEventsPage, query: ["kind", "node", "range"] },
   "/incidents": { title: "Incidents", render: renderIncidentsPage },
-  "/backups": { title: "Backups", render: renderBackupsPage },
+  "/backups": { title: "Backups", render: renderBackupsPage, refreshes: "backups" },
   "/alerts": { title: "Alerts", render: renderAlertsPage },
   "/wall": { title: "Wall", render: renderWallPage, hasLargeBanner: true, isWall: true },
 };
@@ -74,7 +77,7 @@ export function registerPageRoutes(
   };
   for (const [path, page] of Object.entries(LIVE_PAGES)) {
     app.get(path, async (request) => {
-      const { text, status } = await createRenderer(page, request)(await watcher.getLiveView());
+      const { text, status } = await createRenderer(page, request)(await watcher.getLiveView(page.refreshes));
       if (page.isWall) request.set("frame", { cluster: topology.name, masthead: null });
       return request.html(renderDocument(page, request, text), status);
     });

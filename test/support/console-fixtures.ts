@@ -100,7 +100,7 @@ export function buildPageModel(
     isExpired: false,
     failovers: null,
     clients: null,
-    backups: null,
+    getBackups: () => null,
     getMetrics: () => null,
     getAlerts: () => null,
     getSafetyCopies: () => null,
@@ -190,7 +190,7 @@ export const LOADED_DATA = {
     { time: FAILOVER.time + 9_000, kind: "node-up", node: "redis-slave-1", by: "supervisor" },
   ],
   failovers: { value: [FAILOVER] },
-  backups: {
+  getBackups: () => ({
     value: {
       backups: [
         {
@@ -212,7 +212,7 @@ export const LOADED_DATA = {
       ],
       unreadable: 0,
     },
-  },
+  }),
   getSafetyCopies: () => ({
     value: {
       copies: [
@@ -227,6 +227,7 @@ export const LOADED_DATA = {
       graphs: buildGraphs(),
       prometheusError: null,
       slowCommands: [{ node: "redis-master", command: "KEYS", count: 3, totalMs: 90, longestMs: 50 }],
+      slowLogGaps: [],
     },
   }),
   getAlerts: () => ({
@@ -283,6 +284,7 @@ export function createFixtureConsole(topology: Topology, view: ConsolePageModel)
     {
       getView: async () => state.view,
       getLiveView: async () => state.view,
+      getRefreshedView: async () => state.view,
       async *follow(signal) {
         for (; !signal.aborted; await systemClock.sleep(FOLLOW_INTERVAL_MS)) yield state.view;
       },

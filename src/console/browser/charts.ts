@@ -1,7 +1,7 @@
 // Defines <metric-chart>, which draws the `ChartData` in its `data-chart` attribute with uPlot.
 import uPlot from "uplot";
 import { formatMetricValue, LINE_DASHES, type ChartData } from "./chart-data.ts";
-import { formatDateAndSecond } from "../../base/time-format.ts";
+import { formatUtcOffset } from "../../base/units.ts";
 
 const AXIS_FONT = "11px system-ui, sans-serif";
 const TOOLTIP_OFFSET_PX = 12;
@@ -10,6 +10,9 @@ const DAY_SECONDS = 86_400;
 const formatDayTick = uPlot.fmtDate("{D} {MMM}");
 const formatMinuteTick = uPlot.fmtDate("{HH}:{mm}");
 const formatSecondTick = uPlot.fmtDate("{HH}:{mm}:{ss}");
+const formatDateAndTime = uPlot.fmtDate("{YYYY}-{MM}-{DD} {HH}:{mm}:{ss}");
+/** The time before and after a chart's only sample. uPlot would choose years. */
+const SINGLE_SAMPLE_MARGIN_SECONDS = 1_800;
 /** Powers of two, so that the ticks are round numbers of KiB or MiB. */
 const BYTE_TICK_STEPS = Array.from({ length: 50 }, (_, exponent) => 2 ** exponent);
 const darkMode = matchMedia("(prefers-color-scheme: dark)");
@@ -68,6 +71,17 @@ class MetricChart extends HTMLElement {
     if (zoom !== null) this.plot.setScale("x", zoom);
   }
 
+  /** Returns the UTC offset of the console's host in minutes. Charts use it, like all other times on the pages. */
+  private getUtcOffset(): number {
+    return Number(this.dataset["utcOffset"]);
+  }
+
+  /** Returns a date whose local fields in the browser are the console's wall-clock time. */
+  private readonly toConsoleDate = (seconds: number): Date => {
+    const wallClock = new Date((seconds + this.getUtcOffset() * 60) * 1_000);
+    return new Date(wallClock.toISOString().replace("Z", ""));
+  };
+
   private getSize() {
     return { width: this.clientWidth, height: this.clientHeight };
   }
@@ -86,13 +100,17 @@ class MetricChart extends HTMLElement {
       legend: { show: false },
       // Charts with the same key share their cursor and zoom.
       cursor: { y: false, sync: { key: "metrics" } },
-      scales: { y: { range: (_plot, _min, max) => [0, chart.max ?? (max > 0 ? max * 1.1 : 1)] } },
+      tzDate: this.toConsoleDate,
+      scales: {
+        x: { range: getTimeRange },
+        y: { range: (_plot, _min, max) => [0, chart.max ?? (max > 0 ? max * 1.1 : 1)] },
+      },
       axes: [
         {
           ...axis,
           size: 24,
           space: 64,
-          values: (_plot, times, _axis, _space, step) => formatTicks(times, step),
+          values: (_plot, times, _axis, _space, step) => formatTicks(times.map(this.toConsoleDate), step),
         },
         {
           ...axis,
@@ -120,7 +138,7 @@ class MetricChart extends HTMLElement {
     this.tooltip.hidden = idx == null || !over.matches(":hover");
     if (idx == null) return;
     this.tooltip.textContent = [
-      formatDateAndSecond((data[0][idx] ?? 0) * 1_000),
+      formatDateAndTime(this.toConsoleDate(data[0][idx] ?? 0)) + formatUtcOffset(this.getUtcOffset()),
       ...series.map(({ name }, index) => `${name}: ${formatMetricValue(data[index + 1]?.[idx], unit)}`),
     ].join("\n");
     const x = over.offsetLeft + left;
@@ -130,6 +148,13 @@ class MetricChart extends HTMLElement {
   }
 }
 
+function getTimeRange({ data: [times] }: uPlot, min: number, max: number): uPlot.Range.MinMax {
+  const [first = min, last = max] = [times[0], times[times.length - 1]];
+  return first === last
+    ? [first - SINGLE_SAMPLE_MARGIN_SECONDS, last + SINGLE_SAMPLE_MARGIN_SECONDS]
+    : [min, max];
+}
+
 /** Returns the visible time range, or null if all data is visible. */
 function getZoom({ scales, data: [times] }: uPlot): { min: number; max: number } | null {
   const { min, max } = scales["x"] ?? {};
@@ -137,10 +162,10 @@ function getZoom({ scales, data: [times] }: uPlot): { min: number; max: number }
   return min > (times[0] ?? min) || max < (times[times.length - 1] ?? max) ? { min, max } : null;
 }
 
-function formatTicks(times: number[], stepSeconds: number): string[] {
+function formatTicks(dates: Date[], stepSeconds: number): string[] {
   const format =
     stepSeconds >= DAY_SECONDS ? formatDayTick : stepSeconds >= 60 ? formatMinuteTick : formatSecondTick;
-  return times.map((seconds) => format(new Date(seconds * 1_000)));
+  return dates.map((date) => format(date));
 }
 
 function resetZoom(): void {

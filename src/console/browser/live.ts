@@ -86,5 +86,11 @@ async function pollLiveness(signal: AbortSignal): Promise<void> {
   }
 }
 
+// Some browsers keep a page for the Back button despite `no-store`. Its session may have ended since.
+addEventListener("pageshow", ({ persisted }) => {
+  if (!persisted) return;
+  document.body.replaceChildren();
+  location.reload();
+});
 document.addEventListener("visibilitychange", connect);
 connect();

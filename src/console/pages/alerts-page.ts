@@ -1,4 +1,8 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { html } from "hono/html";
+import type { Topology } from "../../config/topology.ts";
+import { getPackageDocsDir } from "../../runtimes/control-plane/package-files.ts";
 import { renderInlineCode } from "../remedy-html.ts";
 import type { ActiveAlert } from "../../features/monitoring/prometheus-api.ts";
 import type { Html } from "../../html/html.ts";
@@ -43,7 +47,7 @@ function renderAlert(
     <div class="heading">
       ${renderBadge(SEVERITY_TONES[severity] ?? "neutral", severity)} <b>${name}</b>
       <span class="soft">for ${formatRoughDuration(view.snapshot.observedAt - activeAt)}</span>
-      ${runbook === undefined ? null : renderRunbook(runbook)}
+      ${runbook === undefined ? null : renderRunbook(topology, name, runbook)}
     </div>
     <p>${linkNodes(topology, summary)}</p>
     <p class="soft">${renderInlineCode(description)}</p>
@@ -51,7 +55,16 @@ function renderAlert(
 }
 
 /** Links only to web addresses. The value may also be a path, or come from a foreign server on Prometheus's port. */
-function renderRunbook(url: string): Html {
+function renderRunbook({ monitoring }: Topology, alert: string, url: string): Html {
+  // Unless the user has published the runbooks, the URL leads to Prometheus, which serves them as plain text.
+  const path = `runbooks/${alert}.md`;
+  if (
+    monitoring?.runbooks == null &&
+    url.endsWith(`/user/${path}`) &&
+    /^\w+$/.test(alert) &&
+    existsSync(join(getPackageDocsDir(), path))
+  )
+    return html`<a class="end" href="/docs/${path}">Runbook</a>`;
   return /^https?:\/\//.test(url)
     ? html`<a class="end" href="${url}" rel="noreferrer">Runbook</a>`
     : html`<span class="end">Runbook: <code>${url}</code></span>`;

@@ -12,6 +12,7 @@ import { formatCopyState } from "../../features/safety-copies/render-copies.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
 import { adviseRestoreTest, getLastRestoreTest } from "../../cluster/restore-test.ts";
 import { createNumberCell, renderHeaderRow, renderTableRow, renderTile, type Html } from "../../html/html.ts";
+import type { LoadResult } from "../background-cache.ts";
 import { getLoadedValue } from "../background-data.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 import {
@@ -28,6 +29,8 @@ import { renderProblemsCard } from "./findings.ts";
 
 const MAX_BACKUP_ROWS = 100;
 const MAX_ACTIVITY_ROWS = 10;
+/** The overview often stays open all day, so it lists the backups less often than their own page. */
+const OVERVIEW_INTERVAL_MS = 60_000;
 
 /** Renders the recovery window, the backups, the archive ranges, the safety copies, and recent backups and restores including failed ones. */
 export function renderBackupsPage(input: PageInput): Html {
@@ -36,7 +39,8 @@ export function renderBackupsPage(input: PageInput): Html {
   const activity = listHistoryEntries(input).filter(
     (entry) => "event" in entry && /^(?:backup|restore)/.test(entry.event.kind),
   );
-  const list = getLoadedValue(view.backups);
+  const latest = view.getBackups();
+  const list = getLoadedValue(latest);
   return html`<div class="heading">
       <h1>Backups</h1>
       ${canRunJobs ? html`<a class="button end" href="/job/backup">Back up now</a>` : null}
@@ -45,12 +49,23 @@ export function renderBackupsPage(input: PageInput): Html {
     ${renderCard(
       "recovery",
       "Recovery window",
-      renderLoaded("the list of backups", view.backups, (value) => renderRecoveryWindow(input, value)),
+      html`${renderListingTime(latest)}
+      ${renderLoaded("the list of backups", latest, (value) => renderRecoveryWindow(input, value))}`,
     )}
     ${list === null || list.count === 0 ? null : renderCard("backups", pluralize(list.count, "backup"), renderBackupTable(list))}
     ${list === null || list.recoveryWindows.length === 0 ? null : renderCard("archive", pluralize(list.recoveryWindows.length, "archive range"), renderArchiveTable(list))}
     ${renderCard("safety-copies", "Safety copies", renderLoaded("the safety copies", view.getSafetyCopies(), renderSafetyCopies))}
     ${activity.length === 0 ? null : renderCard("activity", "Recent activity", renderEventList(topology, activity, MAX_ACTIVITY_ROWS, "/events?range=31d"))}`;
+}
+
+/** Says how old the list is. The store can change at any time, and listing a large one takes seconds. */
+function renderListingTime(latest: LoadResult<BackupList>): Html | null {
+  if (latest === null || "error" in latest || latest.loaded === undefined) return null;
+  const { at, getAgeMs } = latest.loaded;
+  return html`<p class="soft listed">
+    Listed at ${formatDateAndSecond(at)}, ${formatRoughDuration(getAgeMs())} ago. The list refreshes by
+    itself.
+  </p>`;
 }
 
 function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): Html {
@@ -84,25 +99,25 @@ function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): 
 function renderBackupTable({ backups }: BackupList): Html {
   const header = renderHeaderRow(
     "ID",
+    "Verification",
     "Created",
     createNumberCell("Size"),
     createNumberCell("Keys"),
     "Encrypted",
-    "Verification",
   );
   const rows = backups
     .slice(0, MAX_BACKUP_ROWS)
     .map(({ id, time, bytes, keys, encrypted, verified, problems }) =>
       renderTableRow(
         html`<code>${id}</code>`,
+        verified === null
+          ? renderBadge("neutral", "not verified")
+          : html`${verified ? renderBadge("good", "verified") : renderBadge("bad", "failed")}
+            ${problems.length === 0 ? null : html`<small class="problem">${problems.join("; ")}</small>`}`,
         formatDateAndSecond(time),
         createNumberCell(formatBytes(bytes)),
         createNumberCell(keys),
         encrypted ? "yes" : "no",
-        verified === null
-          ? renderBadge("neutral", "not verified")
-          : html`${verified ? renderBadge("good", "verified") : renderBadge("bad", "failed")}
-            ${problems.join("; ")}`,
       ),
     );
   return html`${renderDataTable("Backups", header, rows)}
@@ -163,7 +178,8 @@ const formatAge = ({ snapshot }: ConsolePageModel, time: number) =>
 export function renderDataSafetyCard({ topology, view }: PageInput): Html {
   const test = getLastRestoreTest(topology, view.snapshot);
   const testText = test === null ? "never" : test.error === null ? formatAge(view, test.at) : "failed";
-  const newestVerified = getLoadedValue(view.backups)?.newestVerified;
+  const latest = view.getBackups(OVERVIEW_INTERVAL_MS);
+  const newestVerified = getLoadedValue(latest)?.newestVerified;
   const backupText =
     newestVerified === undefined
       ? "unknown"
@@ -179,7 +195,8 @@ export function renderDataSafetyCard({ topology, view }: PageInput): Html {
       ${renderTile(backupText, "last verified backup", newestVerified === null ? " bad" : "")}
       ${renderTile(testText, "last restore test", test?.error == null ? "" : " bad")}
     </div>
-    ${renderLoaded("the list of backups", view.backups, (list) => renderBackupNotes(topology, list))}
+    ${renderListingTime(latest)}
+    ${renderLoaded("the list of backups", latest, (list) => renderBackupNotes(topology, list))}
     ${test === null ? html`<p class="soft">No restore test has passed yet: ${renderRemedy(adviseRestoreTest(topology))}.</p>` : null}
   </section>`;
 }

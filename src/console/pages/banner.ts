@@ -18,6 +18,9 @@ interface StatusSummary {
 
 const ANSWER_LABELS = { writes: "Writes", discovery: "Discovery", failover: "Failover" } as const;
 
+/** A longer write outage is reported as a failure, even during a switchover. */
+const MAX_SWITCHOVER_PAUSE_MS = 5_000;
+
 const toAnswerState = ({ ok }: AvailabilityAnswer) => (ok === null ? "unknown" : ok ? "ok" : "failing");
 
 /**
@@ -68,6 +71,8 @@ export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
 function summarizeStatus(view: ConsolePageModel): StatusSummary {
   const { snapshot, writes, findings } = view;
   const writesText = formatWriteAvailability(writes, snapshot.observedAt).replace(/^w/, "W");
+  if (isPausedForSwitchover(view))
+    return { state: "degraded", headline: "Writes paused", reason: "a switchover is moving the master role" };
   const endpointProblems = listEndpointProblems(writes.endpoints);
   if (endpointProblems.length > 0) {
     const state = areEndpointsAvailable(writes.endpoints) === false ? "down" : "degraded";
@@ -89,6 +94,15 @@ function summarizeStatus(view: ConsolePageModel): StatusSummary {
     return { state: "healthy", headline: writesText, reason: describeMaster(view) };
   const headline = `${writesText}, ${pluralize(problems.length, "problem")} to fix`;
   return { state: "degraded", headline, reason: problems[0].main.message };
+}
+
+/** Returns true if the old master's write pause, fence or demotion explains the failing writes. */
+function isPausedForSwitchover({ snapshot, writes: { cause, since } }: ConsolePageModel): boolean {
+  return (
+    snapshot.operation?.kind === "move-master" &&
+    (cause === "unresponsive" || cause === "min-replicas" || cause === "read-only") &&
+    (since === null || snapshot.observedAt - since < MAX_SWITCHOVER_PAUSE_MS)
+  );
 }
 
 function describeMaster({ writes: { node }, history }: ConsolePageModel): string {

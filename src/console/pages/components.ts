@@ -7,7 +7,7 @@ import { listUnreachableHosts } from "../../cluster/host-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { findNode, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { Html } from "../../html/html.ts";
-import type { LoadResult } from "../background-data.ts";
+import type { LoadResult } from "../background-cache.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 
 export interface PageInput {

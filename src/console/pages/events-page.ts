@@ -80,6 +80,15 @@ function getKindBadge(kind: string): [tone: BadgeTone, label: string] {
   return Object.entries(KIND_BADGES).find(([name]) => name === kind)?.[1] ?? ["neutral", kind];
 }
 
+/** Only a failure is red, and planned work is not a failure. */
+function getEntryBadge(entry: HistoryEntry): [tone: BadgeTone, label: string] {
+  const [tone, label] = getKindBadge(getKind(entry));
+  if ("failover" in entry) return [tone, label];
+  const { kind, onRequest, ok } = entry.event;
+  if (kind === "node-down" && onRequest === true) return ["neutral", "Node stopped"];
+  return ok === false && tone === "neutral" ? ["bad", `${label} failed`] : [tone, label];
+}
+
 /** Renders the history, filtered by the `kind`, `node` and `range` parameters. */
 export function renderEventsPage(input: PageInput): Html {
   const { topology, view, params } = input;
@@ -127,8 +136,12 @@ export function renderEventsPage(input: PageInput): Html {
 export function listHistoryEntries({ topology, view }: PageInput): HistoryEntry[] {
   const failovers = getLoadedValue(view.failovers);
   // Without the reconstructed failovers, show the events from which they would be reconstructed.
+  const { operation } = view.snapshot;
+  // A switchover is recorded when it has finished. If it fails, its write outage is listed then.
+  const isPending = ({ kind, time }: HistoryEvent) =>
+    operation?.kind === "move-master" && time >= operation.since && kind.startsWith("writes-");
   const events = filterNotableEvents(topology, view.history).filter(
-    (event) => failovers === null || !isMasterChange(event),
+    (event) => (failovers === null || !isMasterChange(event)) && !isPending(event),
   );
   return mergeHistoryEntries(failovers ?? [], events, -Infinity).toReversed();
 }
@@ -137,8 +150,11 @@ const getKind = (entry: HistoryEntry): string =>
   "failover" in entry ? entry.failover.kind : entry.event.kind;
 
 function involvesNode(entry: HistoryEntry, id: NodeId): boolean {
-  if ("event" in entry) return [entry.event.node, entry.event.from, entry.event.to].includes(id);
-  return [entry.failover.from, entry.failover.to, entry.failover.leader].includes(id);
+  if ("failover" in entry)
+    return [entry.failover.from, entry.failover.to, entry.failover.leader].includes(id);
+  const { node, from, to, operation = "", remaining = [] } = entry.event;
+  // The name of an operation includes its arguments, as in `stop redis-slave-1`.
+  return [node, from, to, ...[operation, ...remaining].flatMap((text) => text.split(/,? /))].includes(id);
 }
 
 function renderSelect(
@@ -208,7 +224,7 @@ function renderEventRow(topology: Topology, entry: HistoryEntry): Html {
   const key = "failover" in entry && epoch !== "" ? `epoch ${epoch}` : `${entry.time} ${kind} ${nodes}`;
   return html`<tr class="event" data-key="${key}">
     <td><time>${formatDateAndSecond(entry.time)}</time></td>
-    <td>${renderBadge(...getKindBadge(kind))}</td>
+    <td>${renderBadge(...getEntryBadge(entry))}</td>
     <td>${linkNodes(topology, nodes)}</td>
     <td>${"failover" in entry ? renderFailover(topology, entry.failover) : linkNodes(topology, details)}</td>
   </tr>`;

@@ -4,7 +4,7 @@ import type { Finding } from "../../cluster/finding.ts";
 import type { Html } from "../../html/html.ts";
 import { renderJobLink } from "../job-pages.ts";
 import { linkNodes, renderBadge, renderCard, type BadgeTone, type PageInput } from "./components.ts";
-import type { FindingCode } from "../../cluster/finding-codes/finding-table.ts";
+import { FINDINGS, type FindingCode } from "../../cluster/finding-codes/finding-table.ts";
 import type { Severity } from "../../cluster/finding-codes/finding-definition.ts";
 
 /** Findings with one cause. `main` is the one that describes the incident best. */
@@ -51,14 +51,44 @@ function hasSameCause(main: Finding, other: Finding): boolean {
   return isSameNode && [main, other].some(({ code }) => NODE_FAILURE_CODES.includes(code));
 }
 
+/** The findings that a switchover passes through. They need action only if they outlast it. */
+const SWITCHOVER_CODES: readonly FindingCode[] = [
+  "FAILOVER_IN_PROGRESS",
+  "MASTER_IS_REPLICA",
+  "REPLICA_LINK_DOWN",
+  "REPLICA_WRONG_MASTER",
+  "SENTINELS_DISAGREE",
+  "STALE_MASTER",
+  "TOO_FEW_REPLICAS",
+  "TWO_MASTERS",
+];
+
 const SEVERITY_TONES: Record<Severity, BadgeTone> = { error: "bad", warning: "warn", info: "neutral" };
 
 /** Renders a card with the findings that need action, or returns null if there are none. */
 export function renderProblemsCard(input: PageInput, findings: readonly Finding[]): Html | null {
-  const problems = findings.filter(({ severity }) => severity !== "info");
-  return problems.length === 0
-    ? null
-    : renderCard("problems", "Action required", renderFindings(input, problems));
+  const { operation } = input.view.snapshot;
+  const all = findings.filter(({ severity }) => severity !== "info");
+  const expected = all.filter(
+    ({ code }) => operation?.kind === "move-master" && SWITCHOVER_CODES.includes(code),
+  );
+  const problems = all.filter((finding) => !expected.includes(finding));
+  if (all.length === 0) return null;
+  const isPlanned = operation !== null && operation.kind !== "repair" && operation.kind !== "drill";
+  const note = isPlanned
+    ? html`<p class="note running">
+        The operation "${operation.name}" is running, and may cause these findings. Let it finish before you
+        act.
+      </p>`
+    : null;
+  const links = [...new Set(expected.map(({ code }) => code))].map(
+    (code) => html`<a class="code" href="/finding/${code}">${code}</a> `,
+  );
+  const phases = html`<p>
+    The nodes are changing roles. These findings need action only if they outlast the switchover: ${links}
+  </p>`;
+  return html`${problems.length === 0 ? null : renderCard("problems", "Action required", html`${note} ${renderFindings(input, problems)}`)}
+  ${expected.length === 0 ? null : renderCard("switchover", "Switchover in progress", phases)}`;
 }
 
 /** Renders a card with the informational findings, or returns null if there are none. */
@@ -93,6 +123,7 @@ function renderFinding(
 ): Html {
   const advice = html`<p class="finding-meta">
     <span>${renderRemedy(remedy)}</span> ${canRunJobs ? renderJobLink(remedy) : null}
+    ${["memory", "application"].includes(FINDINGS[code].group) ? html`<a class="do" href="/memory">Memory and load</a>` : null}
   </p>`;
   return html`<li data-key="${code} ${node}">
     ${renderBadge(SEVERITY_TONES[severity], severity)} ${linkNodes(topology, message)}

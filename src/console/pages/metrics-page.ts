@@ -3,7 +3,9 @@ import prettyMs from "pretty-ms";
 import { adaptRemedy } from "../../cluster/adapt-remedy.ts";
 import { renderRemedy, renderInlineCode } from "../remedy-html.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../base/remedy.ts";
+import { formatDateAndSecond, formatLocalOffset } from "../../base/time-format.ts";
 import { HOUR_MS } from "../../base/units.ts";
+import { getLocalUtcOffset } from "../../terminal/time-options.ts";
 import { estimateMsUntilMemoryFull } from "../../cluster/memory-trend.ts";
 import { forecastMsUntilFull } from "../../cluster/memory-usage.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -49,7 +51,9 @@ export function renderMetricsPage(input: PageInput): Html {
       </div>`;
   return html`<div class="heading">
       <h1>Metrics</h1>
-      <span class="soft">Drag across a chart to zoom.</span>
+      <span class="soft"
+        >Times are in UTC${formatLocalOffset(view.snapshot.observedAt)}. Drag across a chart to zoom.</span
+      >
       ${renderRangeLinks(range)}
     </div>
     ${isBeyondSamples ? html`<p class="note">Without Prometheus, the console keeps only the last hour; to see more, ${renderRemedy(adaptRemedy(topology, advise`set ${setting("monitoring", "on")} in ${CONFIG_FILE} and run ${APPLY_CONFIG}`, false))}, or on Kubernetes use your own Grafana.</p>` : null}
@@ -123,7 +127,10 @@ export function renderChart(
     <figcaption title="${description}">${title}</figcaption>
     ${
       hasValues
-        ? html`<metric-chart data-chart="${JSON.stringify(chart)}"></metric-chart>
+        ? html`<metric-chart
+              data-utc-offset="${getLocalUtcOffset((chart.times.at(-1) ?? 0) * 1_000)}"
+              data-chart="${JSON.stringify(chart)}"
+            ></metric-chart>
             <ul class="legend">
               ${legend}
             </ul>`
@@ -172,7 +179,7 @@ function renderMemoryCard({ view: { snapshot } }: PageInput, { graphs }: RecentM
   );
 }
 
-function renderSlowCommandsCard(topology: Topology, { slowCommands }: RecentMetrics): Html {
+function renderSlowCommandsCard(topology: Topology, { slowCommands, slowLogGaps }: RecentMetrics): Html {
   const header = renderHeaderRow("Command", "Node", ...["Count", "Total", "Longest"].map(createNumberCell));
   const rows = slowCommands
     .slice(0, MAX_SLOW_COMMAND_ROWS)
@@ -183,9 +190,20 @@ function renderSlowCommandsCard(topology: Topology, { slowCommands }: RecentMetr
         ...[count, prettyMs(totalMs), prettyMs(longestMs)].map(createNumberCell),
       ),
     );
+  const notes = slowLogGaps.map(({ node, since }) =>
+    since === null
+      ? html`<p class="note">
+          The slow commands of ${node} are unknown, because it did not return its slow log.
+        </p>`
+      : html`<p class="note">
+          The counts of ${node} are incomplete: they cover only the newest entries of its slow log, since
+          ${formatDateAndSecond(since)}.
+        </p>`,
+  );
+  const none = notes.length === 0 ? html`<p>None.</p>` : null;
   return renderCard(
     "slow-commands",
     "Slow commands in the last hour",
-    rows.length === 0 ? html`<p>None.</p>` : renderDataTable("Slow commands", header, rows),
+    html`${rows.length === 0 ? none : renderDataTable("Slow commands", header, rows)} ${notes}`,
   );
 }

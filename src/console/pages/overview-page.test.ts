@@ -116,7 +116,7 @@ it("shows rejected commands and clients that write to a replica", async () => {
   });
   expect(text).toMatch(/>under 5 ms</);
   expect(text).toMatch(
-    /tile bad">\s*<b[^>]*>42<.*rejected since \S+ [\d:]+[+-]\d\d:\d\d, mostly READONLY on redis-slave-1; includes Vedette.+s write probes/s,
+    /tile bad">\s*<b[^>]*>42<.*rejected since \S+ [\d:]+[+-]\d\d:\d\d, mostly READONLY on redis-slave-1/s,
   );
   expect(text).toMatch(/10\.0\.0\.5:4000 \(worker\) sends writes \(SET\) to the replica redis-slave-1/);
 });
@@ -130,16 +130,16 @@ it.each([
 });
 
 it("shows the backup status, or the error if backups cannot be listed", async () => {
-  const backupSummary = LOADED_DATA.backups.value;
-  const text = await renderOverview(buildDefaultCluster(), { backups: { value: backupSummary } });
+  const backupSummary = LOADED_DATA.getBackups().value;
+  const text = await renderOverview(buildDefaultCluster(), { getBackups: () => ({ value: backupSummary }) });
   expect(text).toMatch(/>2 hours ago<.*last verified backup/s);
   expect(text).toMatch(/>never<.*last restore test/s);
   const none = await renderOverview(buildDefaultCluster(), {
-    backups: { value: { ...backupSummary, newestVerified: null, oldestVerified: null } },
+    getBackups: () => ({ value: { ...backupSummary, newestVerified: null, oldestVerified: null } }),
   });
   expect(none).toMatch(/tile bad.*<code>vedette backup<\/code> to create and verify a backup/s);
   const failed = await renderOverview(buildDefaultCluster(), {
-    backups: { error: "listing objects: no such host" },
+    getBackups: () => ({ error: "listing objects: no such host" }),
   });
   expect(failed).toContain("Could not load the list of backups: listing objects: no such host.");
   expect(await renderOverview()).toContain("Loading the list of backups");

@@ -36,7 +36,8 @@ export function renderOverviewPage(input: PageInput): Html {
 
 /** Renders the page for a wall display, which is readable from a distance. */
 export function renderWallPage(input: PageInput): Html {
-  return html`${renderPicture(input, false)} ${renderBrand(input.topology.name)}`;
+  return html`${renderPicture(input, false)}
+    <div class="wall-footer">${renderBrand(input.topology.name)} <a href="/">All pages</a></div>`;
 }
 
 /** Renders the line that counts the open incidents, if there are any. */
@@ -87,15 +88,13 @@ function renderClientsCard(view: ConsolePageModel): Html {
   const [topRejection] = rejections;
   const period = since === undefined ? "" : ` since ${formatDateAndMinute(since)}`;
   const mostly = topRejection === undefined ? "" : `, mostly ${topRejection.reason} on ${topRejection.node}`;
-  // Redis counts errors by code or by command, but not by client, so the probes cannot be subtracted.
-  const probes = count === 0 ? "" : "; includes Vedette's write probes";
   const connected = snapshot.nodes.reduce((sum, { clients }) => sum + (clients ?? 0), 0);
   return html`<section class="card" id="clients">
     <h2>Clients</h2>
     <div class="tiles">
       ${renderTile(formatWriteLatency(writeLatencyMs), "write latency")}
       ${renderTile(gap === null ? "none" : formatSpanDuration(gap), "longest write outage today")}
-      ${renderTile(since === undefined ? "unknown" : `${count}`, `commands rejected${period}${mostly}${probes}`, count > 0 ? " bad" : "")}
+      ${renderTile(since === undefined ? "unknown" : `${count}`, `commands rejected${period}${mostly}`, count > 0 ? " bad" : "")}
       ${renderTile(`${connected}`, "connections to data nodes, including those from Sentinels and replicas")}
     </div>
     ${misdirected

@@ -125,7 +125,7 @@ it("says what to do when Prometheus is missing, and does not claim that no alert
   const error = "Prometheus is not running; run `vedette up`";
   const overrides = {
     getAlerts: () => ({ error }),
-    getMetrics: () => ({ value: { graphs: [], slowCommands: [], prometheusError: error } }),
+    getMetrics: () => ({ value: { graphs: [], slowCommands: [], slowLogGaps: [], prometheusError: error } }),
   };
   for (const path of ["/alerts", "/metrics"]) {
     const { text } = await fetchPage(path, overrides);
@@ -254,7 +254,7 @@ it("shows sizes in charts in binary units, as the CLI does", () => {
 it("lists the backups with the recovery window and failed verifications", async () => {
   const { text } = await fetchPage("/backups");
   expect(text).toMatch(/Point-in-time recovery \S+ [\d:]+[+-]\d\d:\d\d to \S+ [\d:]+[+-]\d\d:\d\d/);
-  expect(text).toMatch(/dump-2 .* failed 3 keys are missing dump-1 .* verified/);
+  expect(text).toMatch(/dump-2 failed 3 keys are missing .* dump-1 verified/);
 });
 
 it("lists every archive range and safety copy, and the nodes whose copies are unknown", async () => {
@@ -302,4 +302,86 @@ it("renders the chart data with its gaps, and forecasts when memory will be full
   expect(text).toContain("redis-slave-2 will reach maxmemory in 9 hours");
   expect(text).toContain("redis-slave-1 uses 100 % of maxmemory");
   expect(text).toContain("KEYS redis-master 3 90ms 50ms");
+});
+
+it("lists the operations on a node among its events, and marks only failures red", async () => {
+  const event = { time: FIXTURE_NOW - 1_000, kind: "operation", by: "vedette" } as const;
+  const history: ConsolePageModel["history"] = [
+    { ...event, operation: "stop redis-slave-1", ok: true },
+    { ...event, kind: "node-down", node: "redis-slave-1", onRequest: true },
+    { ...event, operation: "stop redis-slave-10", ok: true },
+    { ...event, operation: "up", ok: false, remaining: ["start redis-slave-1"] },
+  ];
+  const { html } = await fetchPage("/events?node=redis-slave-1", { history });
+  expect(
+    [...html.matchAll(/class="badge (\w+)">([\w ]+)/g)].map(([, tone, kind]) => `${tone} ${kind}`),
+  ).toEqual(["bad Operation failed", "neutral Node stopped", "neutral Operation"]);
+});
+
+it.each([
+  ["min-replicas", 500, "degraded"],
+  ["min-replicas", 14_000, "down"],
+  ["down", 500, "down"],
+] as const)(
+  "during a switchover, shows writes that fail with %s for %i ms as %s",
+  async (cause, ms, state) => {
+    const operation = {
+      name: "switchover",
+      kind: "move-master",
+      pid: 1,
+      since: 0,
+      token: 1,
+      isWaiting: false,
+    } as const;
+    const { html } = await fetchPage("/wall", {
+      snapshot: { ...buildDefaultCluster().snapshot, operation },
+      writes: { ...WRITES_FAILING, cause, since: FIXTURE_NOW - ms },
+    });
+    expect(html).toMatch(new RegExp(`data-state="${state}"\\s+data-writes="failing"`));
+  },
+);
+
+it("asks for no action on the findings that a running switchover causes, but on all others", async () => {
+  const operation = {
+    name: "switchover",
+    kind: "move-master",
+    pid: 1,
+    since: 0,
+    token: 1,
+    isWaiting: false,
+  } as const;
+  const findings = (["TOO_FEW_REPLICAS", "MEMORY_HIGH"] as const).map((code): Finding => ({
+    code,
+    severity: "error",
+    node: null,
+    message: `about ${code}`,
+    ...toSuggestedAction("act"),
+  }));
+  const { text } = await fetchPage("/", {
+    findings,
+    snapshot: { ...buildDefaultCluster().snapshot, operation },
+  });
+  expect(text).toMatch(
+    /Action required .* error about MEMORY_HIGH .* outlast the switchover: TOO_FEW_REPLICAS/,
+  );
+  expect(text).not.toContain("error about TOO_FEW_REPLICAS");
+});
+
+it("links a finding about memory to the Memory page", async () => {
+  const finding = { code: "MEMORY_GROWING", severity: "warning", node: null, message: "it grows" } as const;
+  const { html } = await fetchPage("/", { findings: [{ ...finding, ...toSuggestedAction("wait") }] });
+  expect(html).toMatch(/it grows.*href="\/memory"/s);
+});
+
+it("does not claim that there were no slow commands if a slow log is missing", async () => {
+  const slowLogGaps = [{ node: "redis-master", since: null }];
+  const value = { ...LOADED_DATA.getMetrics().value, slowCommands: [], slowLogGaps };
+  const { text } = await fetchPage("/metrics", { getMetrics: () => ({ value }) });
+  expect(text).toContain("in the last hour The slow commands of redis-master are unknown");
+});
+
+it("serves only the installed documentation under /docs", async () => {
+  expect((await fetchPage("/docs/runbooks/RedisNodeDown.md")).html).toContain('<h2 id="mitigation">');
+  for (const path of ["/docs/..%2FREADME.md", "/docs/runbooks/none.md", "/docs/images/console.png", "/docs/"])
+    expect((await fetchPage(path)).status, path).toBe(404);
 });

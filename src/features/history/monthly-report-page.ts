@@ -12,10 +12,12 @@ import {
   formatAvailability,
   type MonthlyAvailabilityReport,
 } from "./monthly-report.ts";
-import { createWallClockAxis } from "../../html/chart-axis.ts";
+import { createWallClockAxis, PHONE_CHART_SIZE } from "../../html/chart-axis.ts";
 import { createWriteOutageSeries, renderRoleChart } from "./role-chart.ts";
 import {
+  LIVE_UPDATE_SCRIPT_TAG,
   renderEventTable,
+  renderStaleNotice,
   renderHtmlDocument,
   renderTableRow,
   renderStandalonePage,
@@ -39,13 +41,15 @@ export function renderMonthlyAvailabilityReport(month: MonthlyAvailabilityReport
 /** Renders the monthly availability report as a page of the console. */
 export function renderConsoleReportPage(month: MonthlyAvailabilityReport): Html {
   const content = html`<main>
-    ${renderReport(month)}
-    <footer>${FOOTER}</footer>
-  </main>`;
-  return renderHtmlDocument(`Report for ${formatMonthName(month)}`, content);
+      ${renderReport(month, true)}
+      <footer>${FOOTER}</footer>
+    </main>
+    ${renderStaleNotice()}`;
+  return renderHtmlDocument(`Report for ${formatMonthName(month)}`, content, LIVE_UPDATE_SCRIPT_TAG);
 }
 
-function renderReport(month: MonthlyAvailabilityReport): Html {
+/** @param hasPhoneChart adds a narrow chart, which the console's stylesheet shows on a phone */
+function renderReport(month: MonthlyAvailabilityReport, hasPhoneChart = false): Html {
   const { cluster, span, availability, gaps, roles } = month;
   const coveredSpan = month.periods.span;
   const isEmpty = coveredSpan.fromMs === coveredSpan.toMs;
@@ -73,9 +77,10 @@ function renderReport(month: MonthlyAvailabilityReport): Html {
             ${renderSummaryTiles(month)}
             <p>Availability: ${describeAvailability(month)}. ${describeWriteGaps(gaps)}</p>
             ${renderEventTable(describeAvailabilityTotals(month).map(([label, duration]) => renderTableRow(`Time ${label}`, duration)))}
-            <div class="scroll">
+            <div class="scroll roomy">
               ${renderRoleChart(series, createWallClockAxis(span.fromMs, span.toMs), [])}
             </div>
+            ${hasPhoneChart ? html`<div class="phone">${renderRoleChart(series, createWallClockAxis(span.fromMs, span.toMs, PHONE_CHART_SIZE), [])}</div>` : null}
           </section>`
     }
     ${renderEventCard("Failovers and switchovers", failoverRows)} ${renderEventCard("Drills", drillRows)}`;

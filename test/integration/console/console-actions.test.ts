@@ -266,7 +266,44 @@ describe("console actions", () => {
     await page.goto(`${getConsoleUrl()}/jobs/${jobRunner.start(job, "Anna", confirmed)}`);
     await page.getByRole("link", { name: "Preview again" }).click();
     expect(await page.getByLabel("Incident").inputValue()).toBe("a");
+    expect(await page.getByLabel("Note").inputValue()).toBe("fine");
     expect(await listOpenIds()).toContain("a");
+  });
+
+  it("asks again if another operator has acknowledged the incident since the preview", async () => {
+    await record({ id: "c", kind: "archive-gap", time: Date.now(), node: null, message: "a hole" });
+    await previewAcknowledgment("c", "second note");
+    await runVedetteInProcess(getCluster().dir, "acknowledge", "c", "--reason=first note");
+    const readNote = async () =>
+      (await getCluster().runtime.store.read(INCIDENTS_RECORD))?.find(({ id }) => id === "c")?.acknowledgment
+        ?.reason;
+
+    await page.getByRole("button", { name: "Confirm: Acknowledge c" }).click();
+    await page.getByRole("alert").waitFor();
+    expect(await readMain()).toMatch(/Nothing was changed.*first note/s);
+    expect(await readNote()).toBe("first note");
+    await confirmJob();
+    await expectJobDone(/Acknowledged\s+c/);
+    expect(await readNote()).toBe("second note");
+  });
+
+  it("names the operator in the preview of a pause, and asks again if another pause has begun since", async () => {
+    const pause = async (reason: string) =>
+      runVedetteInProcess(getCluster().dir, "pause", "--for", "10m", "--reason", reason);
+    onTestFinished(async () => void (await runVedetteInProcess(getCluster().dir, "resume")));
+    await previewJob("Pause failover", "mine");
+    expect.soft(await readMain()).toContain("pause of 30m by Anna");
+    await pause("a new disk");
+    await page.getByRole("button", { name: /^Confirm/ }).click();
+    await page.getByRole("alert").waitFor();
+    expect(await readMain()).toMatch(/Nothing was changed.*a new disk/s);
+
+    await previewJob("Resume failover", "");
+    await pause("a new kernel");
+    await page.getByRole("button", { name: /^Confirm/ }).click();
+    await page.getByRole("alert").waitFor();
+    expect(await readMain()).toMatch(/Nothing was changed.*a new kernel/s);
+    expect((await getCluster().observe()).pause?.reason).toBe("a new kernel");
   });
 
   it("completes a switchover even if the console is killed during it", async () => {
@@ -313,6 +350,9 @@ describe("console actions", () => {
     resetConsolePassword(getCluster().topology.stateDir);
     await page.getByRole("button", { name: "Preview" }).click();
     await waitForHeading(page, "Job not started");
+    await page.locator("main").getByRole("link", { name: "log in" }).click();
+    await logIn();
+    expect(await page.getByLabel("Node").inputValue()).toBe("redis-sentinel-1");
     expect((await getCluster().observe()).sentinels.every(({ up }) => up)).toBe(true);
   });
 
@@ -325,11 +365,11 @@ describe("console actions", () => {
     await page.goto(getConsoleUrl());
     await waitForHeading(page, "Writes OK");
     expect(await page.getByRole("button").count()).toBe(0);
-    expect(await page.locator("a[href*='/job']:visible").count()).toBe(0);
+    expect(await page.locator("a[href*='/job/']:visible").count()).toBe(0);
     await record({ id: "b", kind: "archive-gap", time: Date.now(), node: null, message: "a gap" });
     await page.goto(`${getConsoleUrl()}/incidents`);
     await page.getByText("a gap").waitFor();
-    expect(await page.locator("a[href*='/job']").count()).toBe(0);
+    expect(await page.locator("a[href*='/job/']").count()).toBe(0);
     for (const name of Object.keys(JOB_DEFINITIONS)) {
       const response = await page.request.post(`${getConsoleUrl()}/job/${name}`, {
         headers: { origin: getConsoleUrl() },

@@ -1,6 +1,9 @@
 import type { Browser, Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { ConsolePageModel } from "../../../src/console/cluster-watcher.ts";
+import { formatHourMinute } from "../../../src/base/time-format.ts";
+import { renderChart } from "../../../src/console/pages/metrics-page.ts";
+import type { MetricGraph } from "../../../src/features/monitoring/metric-graphs.ts";
 import { expectAccessible, openBrowser } from "../../support/browser.ts";
 import { createClusterBuilder, buildDefaultCluster, FIXTURE_NOW } from "../../support/cluster-builder.ts";
 import {
@@ -125,6 +128,9 @@ describe("console pages without a cluster", () => {
         "/?range=none",
         "/finding/NO_QUORUM",
         "/login",
+        "/jobs",
+        "/report",
+        "/docs/runbooks/memory-full.md",
         "/memory",
       ];
       for (const path of [...listPaths(built.topology.redis.nodes[0].id), ...otherPaths]) {
@@ -204,11 +210,141 @@ describe("console pages without a cluster", () => {
     await expectTooltipAt(0.5, 40);
     // The new samples end five minutes later, so the value at each time is lower by five.
     const graphs = buildGraphs(FIXTURE_NOW + 5 * 60_000);
-    update({ getMetrics: () => ({ value: { graphs, prometheusError: null, slowCommands: [] } }) });
+    update({
+      getMetrics: () => ({ value: { graphs, prometheusError: null, slowCommands: [], slowLogGaps: [] } }),
+    });
     await page.getByText("KEYS", { exact: true }).waitFor({ state: "detached" });
     await expectTooltipAt(0.25, 30);
     await chart.getByRole("button", { name: "Reset zoom" }).click();
     await expectTooltipAt(0.25, 15);
+  });
+
+  async function logIn(page: Page, name = "Anna"): Promise<void> {
+    await page.getByLabel("Your name").fill(name);
+    await page.getByLabel("Password").fill("secret");
+    await page.getByRole("button", { name: "Log in" }).click();
+  }
+
+  it.each([390, 1280])("leads from the read-only link to every allowed page at %i px", async (width) => {
+    const { page } = await openConsole(buildDefaultCluster(), {}, "acl");
+    await page.setViewportSize({ width, height: 800 });
+    await page.goto("/share/link");
+    await page.getByRole("link", { name: "All pages" }).click();
+    const follow = (name: string) => page.locator(".masthead").getByRole("link", { name }).click();
+    for (const name of ["Nodes", "Metrics", "Events", "Incidents", "Backups", "Alerts", "Jobs", "Report"]) {
+      await follow(name);
+      await page.waitForURL(`**/${name.toLowerCase()}`);
+      await expectToFit(page, [width]);
+    }
+    await follow("Memory");
+    await page.getByText("The Memory page shows key names").waitFor();
+    await follow("Wall");
+    await page.getByRole("link", { name: "All pages" }).click();
+    await follow("Log in");
+    await logIn(page);
+    await page.getByRole("button", { name: "Actions" }).waitFor();
+    await expectToFit(page, [width]);
+  });
+
+  it.each(["/jobs", "/report", "/nodes", "/job/stop"])(
+    "shows the login page, not %s, for Back after a logout",
+    async (path) => {
+      const { page } = await openConsole(buildDefaultCluster(), {}, "acl");
+      await page.goto(path);
+      await logIn(page);
+      await page.getByRole("button", { name: "Log out" }).click();
+      await page.waitForURL("**/login?to=%2F");
+      await page.goBack();
+      await page.getByLabel("Password").waitFor({ timeout: 5_000 });
+    },
+  );
+
+  it("keeps a job's input through a new login, and refuses a name of only spaces", async () => {
+    const { page } = await openConsole(buildDefaultCluster(), {}, "acl");
+    const reason = "disk #2 (rack 4): 50% & *more*, für Ana's <b>";
+    await page.goto("/job/pause");
+    await logIn(page);
+    await page.getByLabel("Duration").fill("2h");
+    await page.getByLabel("Reason").fill(reason);
+    await page.context().clearCookies();
+    await page.getByRole("button", { name: "Preview" }).click();
+    await logIn(page, "   ");
+    await page.getByRole("alert").getByText("Enter your name").waitFor({ timeout: 5_000 });
+    await logIn(page);
+    expect(await page.getByLabel("Duration").inputValue()).toBe("2h");
+    expect(await page.getByLabel("Reason").inputValue()).toBe(reason);
+  });
+
+  it("needs no sideways scrolling on a phone for the report's chart or a failed verification", async () => {
+    const { value } = LOADED_DATA.getBackups();
+    const problems = [
+      "the temporary server could not load the file: short read or OOM while loading the data",
+    ];
+    const backups = value.backups.map((backup) => ({ ...backup, verified: false, problems }));
+    const { page } = await openConsole(buildDefaultCluster(), {
+      getBackups: () => ({ value: { ...value, backups } }),
+    });
+    await page.setViewportSize({ width: 390, height: 800 });
+    for (const [path, selector] of [
+      ["/report", ".chart:visible"],
+      ["/backups", `text=${problems[0]}`],
+    ] as const) {
+      await page.goto(path);
+      const { x, width } = (await page.locator(selector).first().boundingBox())!;
+      expect.soft(x + width, path).toBeLessThanOrEqual(390);
+    }
+  });
+
+  it("draws charts in the console's time zone, and one sample on an axis of an hour", async () => {
+    vi.stubEnv("TZ", "Asia/Kolkata");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const { page, update } = await openConsole();
+    await page.addInitScript(`window.labels = [];
+      const { fillText } = CanvasRenderingContext2D.prototype;
+      CanvasRenderingContext2D.prototype.fillText = function (text, ...rest) {
+        labels.push(text);
+        fillText.call(this, text, ...rest);
+      };`);
+    const readTicks = async () =>
+      (await page.evaluate<string[]>("labels")).filter((label) => /^\d\d:\d\d$/.test(label));
+    // The time is on a tick of either axis.
+    const time = Math.floor(FIXTURE_NOW / 1_800_000) * 1_800_000;
+    const getMetrics = (graphs: MetricGraph[]) => () => ({
+      value: { ...LOADED_DATA.getMetrics().value, graphs },
+    });
+    update({ getMetrics: getMetrics(buildGraphs(time + 1_800_000)) });
+    await page.goto("/metrics");
+    await page.locator("metric-chart .u-over").first().hover();
+    expect.soft(await page.locator(".chart-tooltip").first().innerText()).toContain("+05:30");
+    expect.soft(await readTicks()).toContain(formatHourMinute(time));
+
+    const chart = {
+      unit: "bytes",
+      max: null,
+      times: [time / 1_000],
+      series: [{ name: "a", style: 0, values: [1] }],
+    };
+    await page.evaluate("labels.length = 0");
+    await page.evaluate(
+      `document.body.insertAdjacentHTML("beforeend", ${JSON.stringify(String(await renderChart({ title: "", description: "" }, chart)))})`,
+    );
+    await expect.poll(readTicks).toContain(formatHourMinute(time));
+  });
+
+  it("opens an alert's runbook as a page whose links work", async () => {
+    const value = LOADED_DATA.getAlerts().value.map((alert) => ({
+      ...alert,
+      name: "RedisNodeDown",
+      annotations: { runbook_url: "http://127.0.0.1:9090/user/runbooks/RedisNodeDown.md" },
+    }));
+    const { page } = await openConsole(buildDefaultCluster(), { getAlerts: () => ({ value }) });
+    await page.goto("/alerts");
+    const link = page.getByRole("link", { name: "Runbook" });
+    expect(await link.getAttribute("href")).toBe("/docs/runbooks/RedisNodeDown.md");
+    await link.click();
+    await page.locator("h1", { hasText: "RedisNodeDown" }).waitFor();
+    await page.locator("main a[href*='.md']").first().click();
+    await page.locator("main.document h1", { hasNotText: "RedisNodeDown" }).waitFor();
   });
 
   it("marks a page as stale when its connection is lost, and recovers by itself", async () => {

@@ -223,7 +223,7 @@ describe("console in a browser", () => {
     await page.goto(`${getConsoleUrl()}/wall`);
     const writesOk = page.locator("#banner[data-writes=ok]");
     await writesOk.waitFor();
-    expect(await page.getByRole("link").count()).toBe(0);
+    expect(await page.getByRole("link").allInnerTexts()).toEqual(["All pages"]);
     const pid = (await inspectConsole())!.pid!;
     process.kill(pid, "SIGSTOP");
     try {

@@ -54,3 +54,17 @@ it("does not count the exporter's denied SLOWLOG GET as a rejection", () => {
     { reason: "NOPERM", count: 2 },
   ]);
 });
+
+it.each([
+  ["a replica's handshake", { ping: 2 }, { NOAUTH: 2 }, []],
+  ["the write probe", { setrange: 3 }, { READONLY: 1, NOREPLICAS: 2 }, []],
+  ["a loading node", { ping: 5, "client|list": 1, setrange: 1 }, { LOADING: 7 }, []],
+  ["a client without a password", { ping: 2, get: 4 }, { NOAUTH: 6 }, [{ reason: "NOAUTH", count: 4 }]],
+  ["a full master", { setrange: 30, set: 5 }, { OOM: 35 }, [{ reason: "OOM", count: 5 }]],
+])("counts only the application's rejected commands for %s", (_, commands, errors, expected) => {
+  const info = [
+    ...Object.entries(commands).map(([name, count]) => `cmdstat_${name}:calls=0,rejected_calls=${count}`),
+    ...Object.entries(errors).map(([name, count]) => `errorstat_${name}:count=${count}`),
+  ].join("\r\n");
+  expect(diffRejectionCounters({}, parseRejectionCounters(info))).toEqual(expected);
+});

@@ -8,6 +8,7 @@ import {
   parseClientList,
   parseSlowCommands,
 } from "../../../../engine/parse-diagnostics.ts";
+import { parseSlowlog } from "../../../../redis/diagnostic-replies.ts";
 import { toNamePattern } from "../../../../base/untrusted-names.ts";
 import { HOUR_MS } from "../../../../base/units.ts";
 
@@ -57,17 +58,33 @@ const REJECTION_STAT_PATTERN =
 const COUNTER_QUERIES: BatchCommand[] = [["INFO", "all"]];
 
 /**
- * Parses a node's `INFO` counters, and excludes denied `SLOWLOG GET` and `COMMAND INFO` commands from `errorstat_NOPERM`.
- *
- * redis_exporter sends both at every scrape and has no option to disable them. `SLOWLOG GET` reveals keys and values.
- * Allowing `COMMAND INFO` would make the exporter send Valkey's `COMMANDLOG`, and Redis rejects an ACL rule with that name.
+ * The commands that a healthy cluster sends to itself, and the errors that they can get. Redis counts errors by code
+ * and by command, but not by client, so an application's use of these commands is excluded too.
  */
+const OWN_COMMANDS: Record<string, { pattern: RegExp; reasons: readonly string[] }> = {
+  // redis_exporter sends both at every scrape and has no option to disable them. `SLOWLOG GET` reveals keys and values.
+  // Allowing `COMMAND INFO` would make the exporter send Valkey's `COMMANDLOG`, and Redis rejects an ACL rule with that name.
+  exporter: { pattern: /^(?:slowlog\|get|command\|info)$/, reasons: ["NOPERM", "LOADING", "BUSY"] },
+  // A replica sends PING before AUTH (syncWithMaster), and the Sentinels also ping a node that is loading.
+  ping: { pattern: /^ping$/, reasons: ["NOAUTH", "LOADING", "MASTERDOWN", "BUSY", "MISCONF"] },
+  writeProbe: {
+    pattern: /^setrange$/,
+    reasons: ["READONLY", "NOREPLICAS", "OOM", "MISCONF", "LOADING", "MASTERDOWN", "BUSY"],
+  },
+  monitoring: {
+    pattern: /^(?:info|role|dbsize|psync|replconf|(?:config|client|latency|memory|slowlog)(?:\|.+)?)$/,
+    reasons: ["LOADING", "MASTERDOWN", "BUSY"],
+  },
+};
+
+/** Parses a node's `INFO` counters, and adds the rejected calls of each group in `OWN_COMMANDS` as `own_GROUP`. */
 export function parseRejectionCounters(info: string): Record<string, number> {
   const counters = parseInfoMetrics(info);
-  const denied = [
-    ...info.matchAll(/^cmdstat_(?:slowlog\|get|command\|info):.*\brejected_calls=(\d+)/gm),
-  ].reduce((sum, [, count]) => sum + Number(count), 0);
-  return { ...counters, errorstat_NOPERM: Math.max(0, (counters["errorstat_NOPERM"] ?? 0) - denied) };
+  for (const [, command = "", count] of info.matchAll(/^cmdstat_([^:]+):.*\brejected_calls=(\d+)/gm)) {
+    const [group] = Object.entries(OWN_COMMANDS).find(([, { pattern }]) => pattern.test(command)) ?? [];
+    if (group !== undefined) counters[`own_${group}`] = (counters[`own_${group}`] ?? 0) + Number(count);
+  }
+  return counters;
 }
 
 export interface RecentClientErrors extends ClientErrorDiagnostics {
@@ -137,19 +154,29 @@ function sumRejections(rejections: readonly ClientRejectionCount[]): ClientRejec
 }
 
 /**
- * Returns the rejections that occurred between two samples of a node's `INFO` counters. Ignores counters that
- * were reset by a restart or by `CONFIG RESETSTAT`.
+ * Returns the rejections that occurred between two samples of a node's `INFO` counters. Ignores the cluster's
+ * own commands, and counters that were reset by a restart or by `CONFIG RESETSTAT`.
  */
 export function diffRejectionCounters(
   before: Record<string, number> | undefined,
   now: Record<string, number>,
 ): Omit<ClientRejectionCount, "node">[] {
   if (before === undefined || before["process_id"] !== now["process_id"]) return [];
-  return Object.entries(now).flatMap(([name, count]) => {
+  const getIncrease = (name: string) => Math.max(0, (now[name] ?? 0) - (before[name] ?? 0));
+  const counts = new Map<string, number>();
+  for (const name of Object.keys(now)) {
     const reason = name === "rejected_connections" ? "maxclients" : REJECTION_STAT_PATTERN.exec(name)?.[1];
-    const increase = count - (before[name] ?? 0);
-    return reason === undefined || increase <= 0 ? [] : [{ reason, count: increase }];
-  });
+    if (reason !== undefined) counts.set(reason, getIncrease(name));
+  }
+  for (const [group, { reasons }] of Object.entries(OWN_COMMANDS)) {
+    let own = getIncrease(`own_${group}`);
+    for (const reason of reasons) {
+      const count = counts.get(reason) ?? 0;
+      counts.set(reason, Math.max(0, count - own));
+      own = Math.max(0, own - count);
+    }
+  }
+  return [...counts].flatMap(([reason, count]) => (count === 0 ? [] : [{ reason, count }]));
 }
 
 /**
@@ -165,21 +192,28 @@ export interface SlowCommandSummary {
   longestMs: number;
 }
 
+export interface RecentSlowCommands {
+  slowCommands: SlowCommandSummary[];
+  /** The nodes whose slow log does not cover the hour. `since` is its oldest entry (Unix ms), or null without a reply. */
+  slowLogGaps: { node: NodeId; since: number | null }[];
+}
+
 const SLOWLOG_ENTRY_LIMIT = 128;
 
 /**
  * Summarizes the last hour of every node's slow log by command, sorted by total duration in descending order.
  */
-export async function summarizeSlowCommands(ctx: Context): Promise<SlowCommandSummary[]> {
+export async function summarizeSlowCommands(ctx: Context): Promise<RecentSlowCommands> {
   const { topology, clock } = ctx;
   const sums = new Map<string, SlowCommandSummary>();
-  await Promise.all(
+  const gaps = await Promise.all(
     topology.redis.nodes.map(async (node) => {
       const response = await queryNodeBatch(node, [["SLOWLOG", "GET", SLOWLOG_ENTRY_LIMIT]], {
         ...ctx,
         timeoutMs: QUERY_TIMEOUT_MS,
       });
-      for (const { time, ms, command } of "error" in response ? [] : parseSlowCommands(response.replies[0])) {
+      if ("error" in response) return [{ node: node.id, since: null }];
+      for (const { time, ms, command } of parseSlowCommands(response.replies[0])) {
         if (time < clock.now() - HOUR_MS) continue;
         const key = `${node.id} ${command}`;
         const sum = sums.get(key) ?? { node: node.id, command, count: 0, totalMs: 0, longestMs: 0 };
@@ -188,7 +222,12 @@ export async function summarizeSlowCommands(ctx: Context): Promise<SlowCommandSu
         sum.totalMs += ms;
         sum.longestMs = Math.max(sum.longestMs, ms);
       }
+      // Redis numbers the entries from 0, so a higher oldest ID means that earlier entries are gone.
+      const oldest = parseSlowlog(response.replies[0]).at(-1);
+      const isCut = oldest !== undefined && oldest.id > 0 && oldest.time > clock.now() - HOUR_MS;
+      return isCut ? [{ node: node.id, since: oldest.time }] : [];
     }),
   );
-  return [...sums.values()].toSorted((a, b) => b.totalMs - a.totalMs);
+  const slowCommands = [...sums.values()].toSorted((a, b) => b.totalMs - a.totalMs);
+  return { slowCommands, slowLogGaps: gaps.flat() };
 }
