@@ -67,6 +67,7 @@ import { createSlowLogMetricsTask } from "../features/monitoring/slowlog-metrics
 import { KeyCensusTask } from "../features/resource-usage/memory/census-task.ts";
 import { MemoryGrowthTask } from "../features/resource-usage/memory/growth-task.ts";
 import { MasterActivityTask } from "../features/resource-usage/activity/activity-task.ts";
+import { createCrowdedNodesTask } from "../features/resource-usage/activity/crowded-nodes-task.ts";
 import { createSlowCommandTask } from "../features/resource-usage/activity/slow-command-task.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 import type { NodeObserver } from "../runtimes/interface/node-host.ts";
@@ -143,6 +144,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       new KeyCensusTask(ctx),
       new MemoryGrowthTask(ctx),
       new MasterActivityTask(ctx, (report) => publisher?.metrics.recordActivity(report)),
+      createCrowdedNodesTask(ctx, pool),
       createSlowCommandTask(ctx),
       ...(publisher === null ? [] : [createSlowLogMetricsTask(ctx, publisher.metrics)]),
       new WriteOutageMonitor(

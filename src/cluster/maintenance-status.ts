@@ -3,7 +3,7 @@ import type { AclUser } from "../config/acl-users.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { Incident } from "./incident.ts";
 import type { KeyCensusSummary, MemoryGrowth } from "./key-census.ts";
-import type { MasterActivity } from "./node-activity-report.ts";
+import type { CrowdedNodes, MasterActivity } from "./node-activity-report.ts";
 import type { ScriptProblems } from "./node-scripts.ts";
 import type { AssessedSafetyCopy } from "./safety-copy.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
@@ -235,6 +235,8 @@ export interface RecordedOperationsAndIncidents {
   overloads?: OverloadEvent[] | null;
   /** The supervisor's last report about the master, however old. Read it with `getCurrentActivity`. */
   masterActivity?: MasterActivity | null;
+  /** The supervisor's last record of the other nodes' clients, however old. Read it with `listLargestGroups`. */
+  crowdedNodes?: CrowdedNodes | null;
   /** Null or absent if no adoption is in progress. */
   externalMaster?: ExternalMasterStatus | null;
   /** The recent incidents, including the acknowledged ones. Null or absent if there are none. */

@@ -54,10 +54,43 @@ const CommandUsage = z.object({
   /** The fraction of the interval. That of a script or `EXEC` includes its inner commands, which are also listed. */
   share: z.number(),
   meanMs: z.number(),
+  /** The part of `share` that is listed in `causes`, because the command's own clients do not cause it. */
+  causeShare: z.number().default(0),
   /** The active connections whose last command this was, the most likely cause first. Redis records no time per client. */
   likelyClients: z.array(ClientGroup),
 });
 export type CommandUsage = z.infer<typeof CommandUsage>;
+
+/** Work of the main thread other than a command's own cost. */
+const LoadCause = z.object({
+  kind: z.enum([
+    "patterns",
+    "notifications",
+    "subscribers",
+    "monitors",
+    "tracking",
+    "blocked-clients",
+    "connections",
+    "requests",
+    "replies",
+    "uploads",
+    "expiration",
+    "eviction",
+    "defragmentation",
+    "forks",
+    "aof",
+  ]),
+  /** The fraction of the interval. Most kinds are estimated from counters. */
+  share: z.number(),
+  /** The part of `share` that the server counts as the time of commands. */
+  commandShare: z.number(),
+  /** A count or a rate per second, whose unit depends on `kind` (`LOAD_CAUSES`). */
+  amount: z.number(),
+  /** Only the connections that take part in the work, the most likely cause first. */
+  likelyClients: z.array(ClientGroup),
+});
+export type LoadCause = z.infer<typeof LoadCause>;
+export type LoadCauseKind = LoadCause["kind"];
 
 /** What used a node's main thread and connections during an interval. It contains only the fixed parts of client names. */
 export const ActivityReport = z.object({
@@ -69,12 +102,14 @@ export const ActivityReport = z.object({
   intervalMs: z.number(),
   /** The fraction of the interval in which the main thread was working, from 0 to 1. */
   busyFraction: z.number(),
-  /** The part of `busyFraction` that commands do not explain, such as network I/O, expiration and AOF writes. */
+  /** The part of `busyFraction` that is spent outside commands. `causes` can explain it. */
   unexplainedFraction: z.number(),
   /** The mean round-trip time of a `PING`. Null if the measuring process was itself too busy. */
   latencyMs: z.number().nullable(),
   /** The commands that took the most time, in descending order. */
   commands: z.array(CommandUsage),
+  /** In descending order. */
+  causes: z.array(LoadCause).default([]),
   clients: z.number(),
   maxClients: z.number().nullable(),
   /**
@@ -96,6 +131,12 @@ export type ActivityCondition = z.infer<typeof ActivityCondition>;
 export const MasterActivity = z.object({ conditions: z.array(ActivityCondition), report: ActivityReport });
 export type MasterActivity = z.infer<typeof MasterActivity>;
 
+/** The largest client groups of each replica and Sentinel that is close to `maxclients`. `time` is in Unix ms. */
+export const CrowdedNodes = z.array(
+  z.object({ node: z.string(), time: z.number(), clientGroups: z.array(ClientGroup) }),
+);
+export type CrowdedNodes = z.infer<typeof CrowdedNodes>;
+
 /**
  * The fraction of `maxclients` above which a node is reported. The remaining slots fill quickly when a
  * failover makes all clients reconnect.
@@ -111,8 +152,12 @@ export function getCurrentActivity(
   node: string | null | undefined,
 ): MasterActivity | null {
   if (masterActivity == null || masterActivity.report.node !== node) return null;
-  return Math.abs(observedAt - masterActivity.report.time) < 3 * ACTIVITY_REFRESH_MS ? masterActivity : null;
+  return isActivityCurrent(masterActivity.report.time, observedAt) ? masterActivity : null;
 }
+
+/** Returns true if the supervisor is still renewing a record of that time. Both times are in Unix ms. */
+export const isActivityCurrent = (time: number, now: number): boolean =>
+  Math.abs(now - time) < 3 * ACTIVITY_REFRESH_MS;
 
 /** Names a group, such as `worker-* (user app, 30 connections from 10.0.0.5)`. */
 export function describeClientGroup({ name, user, host, count }: ClientGroup): string {

@@ -15,7 +15,7 @@ import type {
   SwitchoverSchedule,
 } from "../cluster/maintenance-status.ts";
 import type { AvailabilityHeartbeat } from "../cluster/recorded-availability.ts";
-import { MasterActivity } from "../cluster/node-activity-report.ts";
+import { CrowdedNodes, MasterActivity } from "../cluster/node-activity-report.ts";
 import { ScriptProblems } from "../cluster/node-scripts.ts";
 import { AssessedSafetyCopy } from "../cluster/safety-copy.ts";
 import type { StateRecord } from "./cluster-store.ts";
@@ -132,6 +132,14 @@ export const MASTER_ACTIVITY_RECORD: StateRecord<MasterActivity> = {
   scope: "host",
   ifDamaged: "rebuild",
   schema: MasterActivity,
+};
+
+/** The clients of the replicas and Sentinels that are close to `maxclients`. Absent while there are none. */
+export const CROWDED_NODES_RECORD: StateRecord<CrowdedNodes> = {
+  name: "run/crowded-nodes",
+  scope: "host",
+  ifDamaged: "rebuild",
+  schema: CrowdedNodes,
 };
 
 /** Exists during a write outage whose start the supervisor observed, and holds that time (Unix ms). */

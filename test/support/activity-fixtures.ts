@@ -35,9 +35,10 @@ export function createActivityReport(overrides: Partial<ActivityReport> = {}): A
     unexplainedFraction: 0.02,
     latencyMs: 47,
     commands: [
-      { name: "KEYS", callsPerSecond: 475, share: 0.95, meanMs: 2, likelyClients: [group] },
-      { name: "GET", callsPerSecond: 2_500, share: 0.01, meanMs: 0.004, likelyClients: [] },
+      { name: "KEYS", callsPerSecond: 475, share: 0.95, meanMs: 2, causeShare: 0, likelyClients: [group] },
+      { name: "GET", callsPerSecond: 2_500, share: 0.01, meanMs: 0.004, causeShare: 0, likelyClients: [] },
     ],
+    causes: [],
     clients: 40,
     maxClients: 10_000,
     clientGroups: [group],

@@ -10,7 +10,9 @@ groups:
           or max by (cluster, namespace, instance) (redis_instance_info{job="redis", role="slave", cluster="mymaster"}) * 0
       - record: redis:node_up
         expr: |-
-          redis_up{job=~"redis|redis-sentinel", cluster="mymaster"}
+          (redis_up{job=~"redis|redis-sentinel", cluster="mymaster"} == 0) + on (cluster, namespace, instance) group_left ()
+            max by (cluster, namespace, instance) (label_replace(vedette_node_full{job="vedette", cluster="mymaster"}, "instance", "$1", "node", "(.+)"))
+          or redis_up{job=~"redis|redis-sentinel", cluster="mymaster"}
           or (up{job=~"redis|redis-sentinel", cluster="mymaster"} == 0) + on (cluster, namespace, instance) group_left ()
             max by (cluster, namespace, instance) (label_replace(vedette_node_up{job="vedette", cluster="mymaster"}, "instance", "$1", "node", "(.+)"))
           or (up{job=~"redis|redis-sentinel", cluster="mymaster"} == 0 and scrape_duration_seconds{job=~"redis|redis-sentinel", cluster="mymaster"} > 4.5)
@@ -68,7 +70,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, namespace=%q, instance=%q} > 0" $labels.cluster $labels.namespace $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
+          summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, namespace=%q, instance=%q} > 0" $labels.cluster $labels.namespace $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
           description: The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisWritesFailing.md
       - alert: RedisEndpointFailing
@@ -80,7 +82,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Some clients of {{ $labels.cluster }} cannot write{{ with printf "vedette_endpoint_failure{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}: {{ . | first | label "kind" }} {{ . | first | label "address" }} {{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
+          summary: 'Some clients of {{ $labels.cluster }} cannot write{{ with printf "vedette_endpoint_failure{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}: {{ . | first | label "kind" }} {{ . | first | label "address" }} {{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ if not $labels.node }}{{ with printf "vedette_node_full{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}{{ end }}{{ else }}does not serve them{{ end }}{{ end }}{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
           description: The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEndpointFailing.md
       - alert: RedisNoMaster
@@ -348,8 +350,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
-          description: The master runs one command at a time and has almost no capacity left, so all clients wait. A failover does not help. Run `vedette status` to see the commands and how to find their client.
+          summary: the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
+          description: The master runs one command at a time and has almost no capacity left, so all clients wait. A failover does not help. Run `vedette status` to see the cause and how to find its client.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMainThreadBusy.md
       - alert: RedisLatencyHigh
         expr: |-
@@ -360,8 +362,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: requests to {{ $labels.node }} in {{ $labels.cluster }} are slow{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "latency" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
-          description: Requests wait behind other work on the master's main thread. Run `vedette status` to see the commands and how to find their client.
+          summary: requests to {{ $labels.node }} in {{ $labels.cluster }} are slow{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "latency" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
+          description: Requests wait behind other work on the master's main thread. Run `vedette status` to see the cause and how to find its client.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisLatencyHigh.md
       - alert: RedisClientsHigh
         expr: |-
@@ -374,7 +376,7 @@ groups:
           severity: warning
           node: "{{ $labels.instance }}"
         annotations:
-          summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
+          summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
           description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsHigh.md
       - alert: RedisClientsRejected
@@ -386,8 +388,8 @@ groups:
           severity: warning
           node: "{{ $labels.instance }}"
         annotations:
-          summary: '{{ $labels.instance }} of {{ $labels.cluster }} has recently rejected connections{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
-          description: The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.
+          summary: '{{ $labels.instance }} of {{ $labels.cluster }} has recently rejected connections{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
+          description: The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and the supervisor reports CLIENT_LIMIT_REACHED instead.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsRejected.md
       - alert: RedisFailoverHappened
         expr: |-

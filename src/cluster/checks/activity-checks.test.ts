@@ -30,6 +30,15 @@ it("reports one finding that names the command and the client", () => {
   expect(evaluate(["latency"])).toMatchObject([{ code: "LATENCY_HIGH" }]);
 });
 
+it("names no client and no cure if most of the time is unexplained", () => {
+  const [keys] = createActivityReport().commands;
+  const [finding] = evaluate(["busy"], { unexplainedFraction: 0.9, commands: [{ ...keys!, share: 0.08 }] });
+  expect(finding?.message).toMatch(
+    /47 ms; the cause is unknown: no command or counter of the server explains 90%$/,
+  );
+  expect(finding?.action).toMatch(/^no cure is known/);
+});
+
 it("finds the client's pod on Kubernetes", () => {
   expect(evaluate(["busy"], {}, { runtime: "kubernetes" })[0]?.action).toContain("status.podIP=10.0.0.5");
 });

@@ -1,17 +1,13 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../base/remedy.ts";
 import { formatBytes } from "../../base/units.ts";
 import { type Topology, findNode, getDirectiveValue, type NodeId } from "../../config/topology.ts";
+import { hasNoFreeSlot, isNearMaxClients, isQuorumUnknown, listLargestGroups } from "../client-limits.ts";
 import { formatList, getActiveOperation, type SnapshotWithTopology } from "../cluster-view.ts";
 import { areSentinelsStalled } from "../failover-readiness.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { OverloadEvent } from "../maintenance-status.ts";
-import {
-  CLIENT_WARNING_FRACTION,
-  describeClientGroup,
-  getCurrentActivity,
-  type ClientGroup,
-} from "../node-activity-report.ts";
-import type { RedisStatus, Snapshot } from "../snapshot.ts";
+import { describeClientGroup, type ClientGroup } from "../node-activity-report.ts";
+import type { RedisStatus } from "../snapshot.ts";
 import { getFindClientHint } from "./activity-checks.ts";
 
 /** The script cache size above which a node is reported (bytes). Far more than a normal application needs. */
@@ -79,9 +75,9 @@ function checkScriptCaches({ snapshot }: SnapshotWithTopology): Finding[] {
 
 function checkSentinelLoad({ topology, snapshot }: SnapshotWithTopology): Finding[] {
   const isExpected = getActiveOperation(snapshot.operation) !== null || snapshot.pause !== null;
-  const hasOtherCause = snapshot.sentinels.some(
-    ({ authError, foreignListener }) => authError || foreignListener !== null,
-  );
+  const hasOtherCause =
+    isQuorumUnknown(snapshot) ||
+    snapshot.sentinels.some(({ authError, foreignListener }) => authError || foreignListener !== null);
   if (topology.security.auth !== "acl" || isExpected || hasOtherCause) return [];
   if (!areSentinelsStalled(topology, snapshot)) return [];
   return [
@@ -93,14 +89,12 @@ function checkSentinelLoad({ topology, snapshot }: SnapshotWithTopology): Findin
   ];
 }
 
-/** Another client group is named if it has at least this fraction of the largest group's connections. */
-const MIN_RELATIVE_GROUP_SIZE = 0.5;
-const MAX_NAMED_GROUPS = 3;
-
-/** Reports data nodes and Sentinels that are close to `maxclients`. */
-export function checkClientCounts({ topology, snapshot }: SnapshotWithTopology): Finding[] {
-  return [...snapshot.nodes, ...snapshot.sentinels].flatMap(({ node, clients, maxClients }) => {
-    if (clients === null || maxClients === null || clients <= maxClients * CLIENT_WARNING_FRACTION) return [];
+/** Reports data nodes and Sentinels that replied, and are close to `maxclients` or have reached it. */
+export function checkClientCounts(view: SnapshotWithTopology): Finding[] {
+  const { topology, snapshot } = view;
+  return [...snapshot.nodes, ...snapshot.sentinels].filter(isNearMaxClients).map((server) => {
+    const { node, clients, maxClients } = server;
+    if (hasNoFreeSlot(server)) return createMaxClientsFinding(view, node);
     const groups = listLargestGroups(snapshot, node);
     return createFinding("CLIENT_LIMIT_NEAR", "warning", node, {
       message: `${node} has ${clients} clients, close to its limit of ${maxClients} (maxclients)${describeLargestGroups(groups)}`,
@@ -121,14 +115,6 @@ export function createMaxClientsFinding({ topology, snapshot }: SnapshotWithTopo
     message: `${id} rejects new connections because it has reached its client limit${maxClients === undefined ? "" : ` (maxclients ${maxClients})`}${describeLargestGroups(groups)}`,
     action: getMaxClientsHint(topology, id, groups),
   });
-}
-
-/** Returns the groups that held the most connections when the supervisor last saw the node close to its limit. */
-function listLargestGroups(snapshot: Snapshot, id: NodeId): ClientGroup[] {
-  const activity = getCurrentActivity(snapshot, id);
-  const groups = activity?.conditions.includes("clients") ? (activity.report.clientGroups ?? []) : [];
-  const minCount = (groups[0]?.count ?? 0) * MIN_RELATIVE_GROUP_SIZE;
-  return groups.filter(({ count }) => count >= minCount).slice(0, MAX_NAMED_GROUPS);
 }
 
 function describeLargestGroups(groups: readonly ClientGroup[]): string {

@@ -20,6 +20,7 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
 import { listUnreachableHosts, type UnreachableHost } from "../host-status.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
+import { isQuorumUnknown } from "../client-limits.ts";
 import { isAtMaxClients, isOnlyLate } from "../failure-cause.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
@@ -236,6 +237,8 @@ export function getUnresponsiveHint(
  * `vedette up` if there is none. Sentinels that are only late share one.
  */
 export function getQuorumHint(view: SnapshotWithTopology): Advice {
+  if (isQuorumUnknown(view.snapshot))
+    return "stop the client that holds the Sentinels' connections, as CLIENT_LIMIT_REACHED describes";
   const down = view.snapshot.sentinels.filter(({ up }) => !up);
   const late = down.filter(
     (each) => isOnlyLate(each) && getHostRecoveryHint(view, each) === null && isHung(each),

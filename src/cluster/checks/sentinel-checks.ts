@@ -3,6 +3,7 @@ import { advise, START_PROCESSES, vedette, type Advice } from "../../base/remedy
 import type { SentinelPeriods } from "../../config/settings/failover-profiles.ts";
 import { isHiddenNode, type Topology } from "../../config/topology.ts";
 import { findServingMaster, isInconclusive } from "../availability.ts";
+import { isQuorumUnknown, listRejectingSentinels } from "../client-limits.ts";
 import {
   isConnectedReplica,
   formatList,
@@ -34,6 +35,11 @@ export function checkSentinels(view: SnapshotWithTopology): Finding[] {
 function checkSentinelQuorum(view: SnapshotWithTopology): Finding[] {
   const { snapshot, reachableSentinels } = view;
   const { needed, reachable: count } = snapshot.quorum;
+  if (isQuorumUnknown(snapshot)) {
+    const full = listRejectingSentinels(snapshot).map(({ node }) => node);
+    const message = `the quorum is unknown, because Vedette cannot query ${formatList(full)} at maxclients; the Sentinels can still fail over on their open connections`;
+    return [createFinding("QUORUM_UNKNOWN", "warning", null, { message, action: getQuorumHint(view) })];
+  }
   if (count < needed) {
     const message = `${count} of ${snapshot.sentinels.length} Sentinels are reachable, but ${needed} are required for a failover${describeServingMaster(view)}`;
     return [createFinding("NO_QUORUM", "error", null, { message, action: getQuorumHint(view) })];

@@ -8,7 +8,7 @@ export const CLIENT_FINDINGS = {
     severities: ["error"],
     risk: "new connections are rejected, including those of Sentinels and replicas that reconnect",
     meaning:
-      "A node or Sentinel has reached `maxclients` and rejects new connections, including those of replicas and Sentinels that reconnect. For the master, the message names the clients with the most connections.",
+      "A node or Sentinel has reached `maxclients` and rejects new connections, including those of replicas and Sentinels that reconnect. While a supervisor runs, the message names the clients with the most connections.",
     action:
       "Stop or restart the client that holds the connections, so that Vedette can connect. To allow more, then raise `redis.config.maxclients` and run `vedette up`. For a Sentinel, raise `sentinel.config.maxclients` and run `vedette restart NODE`.",
   },
@@ -19,7 +19,7 @@ export const CLIENT_FINDINGS = {
     severities: ["warning"],
     risk: "all clients reconnect during a failover, and those above the limit are rejected",
     meaning:
-      "A node or Sentinel uses more than 80% of `maxclients`. The remaining slots fill quickly when a failover makes all clients reconnect. For the master, the message names the clients with the most connections.",
+      "A node or Sentinel uses more than 80% of `maxclients`. The remaining slots fill quickly when a failover makes all clients reconnect. While a supervisor runs, the message names the clients with the most connections.",
     action:
       "Close unneeded connections. Alternatively, raise `redis.config.maxclients` and run `vedette up`. For a Sentinel, raise `sentinel.config.maxclients` and run `vedette restart NODE`.",
   },
@@ -30,9 +30,9 @@ export const CLIENT_FINDINGS = {
     severities: ["warning"],
     risk: "all clients wait, and a little more load causes timeouts",
     meaning:
-      "The master's main thread has been at least 85% busy for about 20 seconds. The message names the commands that take the time, and their likely clients.",
+      "The master's main thread has been at least 85% busy for about 20 seconds. The message names the commands or the other work that takes the time, and the likely clients, or says that the cause is unknown.",
     action:
-      "Stop or throttle the client, or make its commands cheaper. A failover does not help, because the clients follow the master.",
+      "Follow the cure in the finding, which depends on the cause. A failover does not help, because the clients follow the master.",
   },
   LATENCY_HIGH: {
     rank: 256,
@@ -41,9 +41,9 @@ export const CLIENT_FINDINGS = {
     severities: ["warning"],
     risk: "the application's requests are slow, and some may time out",
     meaning:
-      "For about 20 seconds, requests to the master have waited 20 ms or more on average, while its main thread was at least 20% busy. The message names the commands that take the time, and their likely clients. `MAIN_THREAD_BUSY` replaces this finding.",
+      "For about 20 seconds, requests to the master have waited 20 ms or more on average, while its main thread was at least 20% busy. The message names the commands or the other work that takes the time, and the likely clients, or says that the cause is unknown. `MAIN_THREAD_BUSY` replaces this finding.",
     action:
-      "Stop or throttle the client, or replace its commands with ones that do less work per call, such as `SCAN` instead of `KEYS`.",
+      "Follow the cure in the finding. Replace slow commands with ones that do less work per call, such as `SCAN` instead of `KEYS`.",
   },
   APPLICATION_OVERLOAD: {
     rank: 230,

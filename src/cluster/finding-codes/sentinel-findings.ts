@@ -12,6 +12,16 @@ export const SENTINEL_FINDINGS = {
     action:
       "Run `vedette up` to start the stopped Sentinels. If all are running, run `vedette sentinel-status` to see which peers each one reaches.",
   },
+  QUORUM_UNKNOWN: {
+    rank: 245,
+    reportedBy: "status",
+    group: "quorum",
+    severities: ["warning"],
+    risk: "Vedette cannot tell whether a failover would succeed",
+    meaning:
+      "So many Sentinels have reached `maxclients` that Vedette cannot query a majority. They keep their connections to each other and to the data nodes, so a failover can still succeed.",
+    action: "Stop the client that `CLIENT_LIMIT_REACHED` names.",
+  },
   SENTINELS_UNRESPONSIVE: {
     rank: 480,
     reportedBy: "status",

@@ -3,6 +3,8 @@ import { getChainExpiry } from "../../certificates/certificate-expiry.ts";
 import { areEndpointsAvailable } from "../../cluster/endpoint-availability.ts";
 import type { Availability } from "../../cluster/availability.ts";
 import type { Finding } from "../../cluster/finding.ts";
+import { hasNoFreeSlot, listLargestGroups } from "../../cluster/client-limits.ts";
+import { findLoadCulprit, getLikelyClients, LOAD_CAUSES } from "../../cluster/load-causes.ts";
 import {
   getCurrentActivity,
   toClientLabel,
@@ -87,8 +89,13 @@ export class SupervisorMetrics {
   );
   private readonly nodeUp = this.leadGauge(
     "node_up",
-    "1 if the node responds to the supervisor, 0 if it does not",
+    "1 if the node responds to the supervisor, if only to reject it at maxclients; 0 if it does not",
     ["node"],
+  );
+  private readonly nodeFull = this.leadGauge(
+    "node_full",
+    "1 while a node or Sentinel runs but has reached maxclients, labeled with its largest client",
+    ["node", "client"],
   );
   private readonly nodeDesired = this.leadGauge(
     "node_desired_up",
@@ -113,7 +120,7 @@ export class SupervisorMetrics {
   private readonly masterCondition = this.leadGauge(
     "master_condition",
     "1 for each of the conditions `busy`, `latency` and `clients` that holds, labeled with its likely cause",
-    ["node", "condition", "command", "client"],
+    ["node", "condition", "command", "cause", "client"],
   );
   private readonly lastSlowId = this.leadGauge(
     "slowlog_last_id",
@@ -243,6 +250,7 @@ export class SupervisorMetrics {
     for (const { node, state } of snapshot.nodes)
       this.nodeUp.set({ node }, Number(state === "up" || state === "loading"));
     for (const { node, up } of snapshot.sentinels) this.nodeUp.set({ node }, Number(up));
+    this.recordFullNodes(snapshot);
     this.recordDesiredState(snapshot);
     this.recordCertificates(snapshot);
     this.memory.record(snapshot);
@@ -367,12 +375,26 @@ export class SupervisorMetrics {
     this.masterCondition.reset();
     const activity = getCurrentActivity(snapshot, snapshot.master?.node);
     if (activity === null) return;
-    const { node, commands, clientGroups } = activity.report;
-    for (const condition of activity.conditions.filter((each) => each !== "buffers")) {
-      const command = condition === "clients" ? undefined : commands[0];
-      const group = (condition === "clients" ? clientGroups : command?.likelyClients)?.[0];
-      const client = group === undefined ? "" : toClientLabel(group);
-      this.masterCondition.set({ node, condition, command: command?.name ?? "", client }, 1);
+    const { node, clientGroups } = activity.report;
+    for (const condition of activity.conditions) {
+      if (condition !== "busy" && condition !== "latency" && condition !== "clients") continue;
+      const culprit = condition === "clients" ? null : findLoadCulprit(activity.report);
+      const group = (condition === "clients" ? clientGroups : culprit && getLikelyClients(culprit))?.[0];
+      const labels = {
+        command: culprit !== null && "command" in culprit ? culprit.command.name : "",
+        cause: culprit !== null && "cause" in culprit ? LOAD_CAUSES[culprit.cause.kind].label : "",
+        client: group === undefined ? "" : toClientLabel(group),
+      };
+      this.masterCondition.set({ node, condition, ...labels }, 1);
+    }
+  }
+
+  private recordFullNodes(snapshot: Snapshot): void {
+    this.nodeFull.reset();
+    for (const { node } of [...snapshot.nodes, ...snapshot.sentinels].filter(hasNoFreeSlot)) {
+      const [group] = listLargestGroups(snapshot, node);
+      this.nodeFull.set({ node, client: group === undefined ? "" : toClientLabel(group) }, 1);
+      this.nodeUp.set({ node }, 1);
     }
   }
 

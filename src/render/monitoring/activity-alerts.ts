@@ -18,10 +18,16 @@ export function buildCulpritTemplate(
   return (
     `{{ with ${query} }}` +
     '{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}' +
+    '{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}' +
     `{{ with . | first | label "client" }}; ${condition === "clients" ? "the largest" : "the likely"} client is {{ . }}{{ end }}` +
     "{{ end }}"
   );
 }
+
+/** A Prometheus template that names the largest client of a full Sentinel, in an alert that is about no single node. */
+export const FULL_SENTINEL_CLIENT_TEMPLATE =
+  `{{ if not $labels.node }}{{ with ${buildAnnotationQuery("vedette_node_full")} }}` +
+  '{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}{{ end }}';
 
 const selectCondition = (condition: ActivityCondition) => () =>
   `group by (cluster, node) (vedette_master_condition{job="vedette", condition="${condition}"})`;
@@ -32,12 +38,12 @@ export const ACTIVITY_ALERTS = {
     expr: selectCondition("busy"),
     summary: `the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy${buildCulpritTemplate("busy", "$labels.node")}`,
     description:
-      "The master runs one command at a time and has almost no capacity left, so all clients wait. A failover does not help. Run `vedette status` to see the commands and how to find their client.",
+      "The master runs one command at a time and has almost no capacity left, so all clients wait. A failover does not help. Run `vedette status` to see the cause and how to find its client.",
   },
   RedisLatencyHigh: {
     expr: selectCondition("latency"),
     summary: `requests to {{ $labels.node }} in {{ $labels.cluster }} are slow${buildCulpritTemplate("latency", "$labels.node")}`,
     description:
-      "Requests wait behind other work on the master's main thread. Run `vedette status` to see the commands and how to find their client.",
+      "Requests wait behind other work on the master's main thread. Run `vedette status` to see the cause and how to find its client.",
   },
 } satisfies Record<string, AlertTemplate>;

@@ -31,12 +31,16 @@ function buildDesiredCountExpr(kind: keyof typeof JOBS): string {
  * A failed scrape does not prove that the exporter is down: with TLS, the exporter waits 10 s for the handshake
  * with a frozen node, regardless of `-connection-timeout`. The supervisor then decides. Without the supervisor,
  * a scrape that timed out counts against the node, and one that was refused leaves the state unknown.
+ *
+ * A node at `maxclients` rejects its exporter, but is not down.
  */
 function buildNodeUpExpr(monitoring: MonitoringSettings): string {
   const jobs = '{job=~"redis|redis-sentinel"}';
   const timeoutSeconds = Math.round(0.9 * getScrapeTimeoutMs(monitoring)) / 1000;
   return (
-    `redis_up${jobs}\n` +
+    `(redis_up${jobs} == 0) + on (cluster, instance) group_left ()\n` +
+    '  max by (cluster, instance) (label_replace(vedette_node_full{job="vedette"}, "instance", "$1", "node", "(.+)"))\n' +
+    `or redis_up${jobs}\n` +
     `or (up${jobs} == 0) + on (cluster, instance) group_left ()\n` +
     '  max by (cluster, instance) (label_replace(vedette_node_up{job="vedette"}, "instance", "$1", "node", "(.+)"))\n' +
     `or (up${jobs} == 0 and scrape_duration_seconds${jobs} > ${timeoutSeconds})`

@@ -1,5 +1,5 @@
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
-import { ACTIVITY_ALERTS, buildCulpritTemplate } from "./activity-alerts.ts";
+import { ACTIVITY_ALERTS, buildCulpritTemplate, FULL_SENTINEL_CLIENT_TEMPLATE } from "./activity-alerts.ts";
 import type { AlertTemplate } from "./alert-template.ts";
 import { buildAnnotationQuery } from "./annotation-query.ts";
 import { MEMORY_CAUSE_TEMPLATE } from "./memory-cause.ts";
@@ -41,7 +41,9 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "Some clients of {{ $labels.cluster }} cannot write" +
       `{{ with ${buildAnnotationQuery("vedette_endpoint_failure")} }}` +
       ': {{ . | first | label "kind" }} {{ . | first | label "address" }} ' +
-      '{{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}' +
+      '{{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients' +
+      FULL_SENTINEL_CLIENT_TEMPLATE +
+      "{{ else }}does not serve them{{ end }}{{ end }}" +
       buildCulpritTemplate("clients", "$labels.node"),
     description:
       "The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.",
@@ -222,7 +224,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "{{ $labels.instance }} of {{ $labels.cluster }} has recently rejected connections" +
       buildCulpritTemplate("clients", "$labels.instance"),
     description:
-      "The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.",
+      "The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and the supervisor reports CLIENT_LIMIT_REACHED instead.",
     nodeLabel: "instance",
   },
   RedisFailoverHappened: {

@@ -16,6 +16,8 @@ import { MASTER_ACTIVITY_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
+import { LoadClients } from "../../support/main-thread-loads.ts";
+import { subscribeToPatterns } from "../../support/main-thread-scenarios.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
@@ -86,7 +88,7 @@ describe("a master with a supervisor and monitoring", () => {
   }
 
   /** Runs the printed command, checks that it finds this process, and stops the clients as the finding advises. */
-  async function applyCure({ remedy }: Finding, clients: readonly RedisConnection[]): Promise<void> {
+  async function applyCure({ remedy }: Finding, clients: readonly { close(): void }[]): Promise<void> {
     const [line = ""] = remedy.flatMap((part) =>
       typeof part !== "string" && part.type === "shell" ? part.line : [],
     );
@@ -145,6 +147,30 @@ describe("a master with a supervisor and monitoring", () => {
       const finding = await waitForFinding("LATENCY_HIGH", "EVAL takes");
       expect(finding.message).toContain(`an unnamed client (user ${getUser()}, 1 connection from 127.0.0.1)`);
       await applyCure(finding, [client]);
+    },
+  );
+
+  it(
+    "names the holder of many patterns, and not the clients that publish",
+    { timeout: 180_000 },
+    async () => {
+      const { topology, ctx } = getCluster();
+      const target = getConnectTarget(requireNode(topology, MASTER));
+      const clients = new LoadClients({ ...target, ...ctx.getAccess("application") });
+      onTestFinished(() => clients.stop());
+      await subscribeToPatterns(clients);
+      const batch = Array.from({ length: 20 }, () => ["PUBLISH", "news", "hello"]);
+      // At this rate, the publishers saturate the master only while it has the patterns.
+      for (const index of [1, 2, 3])
+        await clients.repeat(`api-${index}`, [...batch, ...batch], { pauseMs: 10 });
+      const finding = await waitForFinding("MAIN_THREAD_BUSY", "20000 pattern subscriptions");
+      expect(finding.message).toContain(`for gateway (user ${getUser()}, 1 connection from 127.0.0.1)`);
+      expect(finding.message).not.toContain("api-*");
+      await waitForAlert(
+        "RedisMainThreadBusy",
+        "the top cause is pattern subscriptions; the likely client is gateway",
+      );
+      await applyCure(finding, [{ close: () => clients.stop("gateway") }]);
     },
   );
 

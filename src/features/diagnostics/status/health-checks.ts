@@ -1,4 +1,5 @@
 import prettyBytes from "pretty-bytes";
+import { isQuorumUnknown } from "../../../cluster/client-limits.ts";
 import { listEndpointProblems } from "../../../cluster/endpoint-availability.ts";
 import {
   findServingMaster,
@@ -185,8 +186,10 @@ function summarizeAgreement({
   return { kind: "sentinels", summary, isOk: agree && snapshot.master !== null };
 }
 
-function summarizeQuorum({ snapshot: { quorum } }: SnapshotWithTopology): ComponentHealth {
-  const summary = `${quorum.reachable} Sentinels reachable, ${quorum.needed} needed`;
+function summarizeQuorum({ snapshot }: SnapshotWithTopology): ComponentHealth {
+  const { quorum } = snapshot;
+  const counts = `${quorum.reachable} Sentinels reachable, ${quorum.needed} needed`;
+  const summary = isQuorumUnknown(snapshot) ? `unknown: ${counts}, and others are at maxclients` : counts;
   return { kind: "quorum", summary, isOk: quorum.ok };
 }
 

@@ -3,11 +3,19 @@ import type { Clock } from "../../../base/clock.ts";
 import { isStarved, readSchedulerTimes } from "../../../base/cpu-starvation.ts";
 import type { ActivityReport } from "../../../cluster/node-activity-report.ts";
 import type { NodeId } from "../../../config/topology.ts";
+import { parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 import { parseSlowlog } from "../../../redis/diagnostic-replies.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { findSlowLogClients, summarizeClients, toCommandName, type ClientSummary } from "./client-groups.ts";
-import { computeMainThreadUsage, parseActivityCounters, type ActivityCounters } from "./main-thread-usage.ts";
+import { TrafficSample } from "./client-traffic.ts";
+import { attributeLoad } from "./load-attribution.ts";
+import {
+  computeMainThreadUsage,
+  parseActivityCounters,
+  type ActivityCounters,
+  type MainThreadUsage,
+} from "./main-thread-usage.ts";
 
 /** The timeout of each query, in ms. It is long, because a saturated node is the one that matters. */
 export const ACTIVITY_TIMEOUT_MS = 15_000;
@@ -16,6 +24,9 @@ const PROBE_PAUSE_MS = 100;
 /** `CLIENT LIST` takes about 2 µs per client, so this pause keeps it at a thousandth of the node's time. */
 const LIST_PAUSE_MS_PER_CLIENT = 2;
 const LIST_RETRY_MS = 60_000;
+/** A working node's clients are listed repeatedly, to see their traffic, until one of these limits is reached. */
+const TRAFFIC_SAMPLE = { minBusyFraction: 0.02, lists: 24, bytes: 3e6, ms: 1_500, pauseMs: 10 };
+const MAX_COMMANDS = 8;
 const COMMANDS_WITH_CLIENTS = 3;
 /** How much of the slow log is read, and for how long an entry counts. */
 const SLOW_LOG = { entries: 128, ms: 10_000 };
@@ -25,7 +36,8 @@ const MIN_SLOW_SHARE = 0.1;
 /** Measures one node's activity. The supervisor, the CLI and the console all use it. */
 export class ActivityMeter {
   private counters: ActivityCounters | null = null;
-  private listing: { summary: ClientSummary | null; validUntil: number } | null = null;
+  private usage: MainThreadUsage | null = null;
+  private listing: { summary: ClientSummary | null; notifications: string; validUntil: number } | null = null;
 
   constructor(
     readonly node: NodeId,
@@ -38,21 +50,25 @@ export class ActivityMeter {
   }
 
   /**
-   * Probes the latency for `probeMs`, and reports the interval since the previous call, without clients. The first call
+   * Probes the latency for `probeMs`, and reports the interval since the previous call, without clients and causes. The first call
    * reports the time of its probes. Returns null if the node has restarted since the previous call.
    */
   async measure(redis: RedisConnection, probeMs: number): Promise<ActivityReport | null> {
     const before = (this.counters ??= await readCounters(redis));
     const latencyMs = await this.probeLatency(redis, probeMs);
     this.counters = await readCounters(redis);
-    const usage = computeMainThreadUsage(before, this.counters);
+    const usage = (this.usage = computeMainThreadUsage(before, this.counters));
     if (usage === null) return null;
     return {
       node: this.node,
       source: "node",
       time: this.clock.now(),
-      ...usage,
+      intervalMs: usage.intervalMs,
+      busyFraction: usage.busyFraction,
+      unexplainedFraction: usage.unexplainedFraction,
       latencyMs,
+      commands: usage.commands.slice(0, MAX_COMMANDS),
+      causes: [],
       clients: this.getMetric("connected_clients"),
       maxClients: this.getMetric("maxclients") || null,
       clientGroups: null,
@@ -60,22 +76,28 @@ export class ActivityMeter {
   }
 
   /**
-   * Adds the clients to a report, or those of a recent call if there are many. A huge client name can close `redis`, so
-   * never pass the connection of an observation.
+   * Adds the causes and the clients to the last report, or the clients of a recent call if there are many. A huge client name
+   * can close `redis`, so never pass the connection of an observation.
    */
   async addClients(redis: RedisConnection, report: ActivityReport): Promise<ActivityReport> {
+    const usesTls = redis.getCertificateChain() !== null;
     if (this.listing === null || this.clock.monotonic() >= this.listing.validUntil) {
-      const summary = await listClients(redis, report, this.getMetric("server_time_usec") / 1000);
+      const notifications = await readNotifications(redis);
+      const summary = await listClients(redis, report, this.clock, this.getMetric("server_time_usec") / 1000);
       const pauseMs = summary === null ? LIST_RETRY_MS : report.clients * LIST_PAUSE_MS_PER_CLIENT;
-      this.listing = { summary, validUntil: this.clock.monotonic() + pauseMs };
+      this.listing = { summary, notifications, validUntil: this.clock.monotonic() + pauseMs };
     }
-    const { summary } = this.listing;
+    const { summary, notifications } = this.listing;
+    const receivers = summary?.receivers ?? { subscribers: 0, monitors: 0, tracking: 0 };
+    const { causes, commands } =
+      this.usage === null ? report : attributeLoad(this.usage, { usesTls, notifications, receivers });
     return {
       ...report,
-      commands: report.commands.map((each) => ({
+      commands: commands.slice(0, MAX_COMMANDS).map((each) => ({
         ...each,
-        likelyClients: summary?.likelyClients.get(each.name) ?? [],
+        likelyClients: each.causeShare > each.share / 2 ? [] : (summary?.likelyClients.get(each.name) ?? []),
       })),
+      causes: causes.map((each) => ({ ...each, likelyClients: summary?.causeClients[each.kind] ?? [] })),
       clientGroups: summary?.groups ?? null,
     };
   }
@@ -105,14 +127,16 @@ export class ActivityMeter {
  */
 async function listClients(
   redis: RedisConnection,
-  { commands }: ActivityReport,
+  { commands, busyFraction }: ActivityReport,
+  clock: Clock,
   nodeNow: number,
 ): Promise<ClientSummary | null> {
   const names = commands.slice(0, COMMANDS_WITH_CLIENTS).map(({ name }) => name);
   const [top] = commands;
   try {
-    const list = String(await redis.callWithTimeout(ACTIVITY_TIMEOUT_MS, "CLIENT", "LIST"));
-    const summary = summarizeClients(list, names);
+    const maxLists = busyFraction < TRAFFIC_SAMPLE.minBusyFraction ? 1 : TRAFFIC_SAMPLE.lists;
+    const { list, traffic } = await sampleTraffic(redis, clock, maxLists);
+    const summary = summarizeClients(list, names, traffic);
     if (top === undefined || top.share < MIN_SLOW_SHARE) return summary;
     const [log] = await redis.callPipelined([["SLOWLOG", "GET", SLOW_LOG.entries]], ACTIVITY_TIMEOUT_MS);
     const slow = parseSlowlog(log).filter(
@@ -131,11 +155,34 @@ async function listClients(
   }
 }
 
+async function sampleTraffic(redis: RedisConnection, clock: Clock, maxLists: number) {
+  const traffic = new TrafficSample();
+  const end = clock.monotonic() + TRAFFIC_SAMPLE.ms;
+  for (let count = 1; ; count++) {
+    const list = String(await redis.callWithTimeout(ACTIVITY_TIMEOUT_MS, "CLIENT", "LIST"));
+    traffic.add(list);
+    if (count >= maxLists || count * list.length >= TRAFFIC_SAMPLE.bytes || clock.monotonic() >= end)
+      return { list, traffic };
+    await clock.sleep(TRAFFIC_SAMPLE.pauseMs * (0.5 + Math.random()));
+  }
+}
+
+/** Returns the value of `notify-keyspace-events`, which is empty if the node refuses the query. */
+async function readNotifications(redis: RedisConnection): Promise<string> {
+  const name = "notify-keyspace-events";
+  const [reply] = await redis.callPipelined([["CONFIG", "GET", name]], ACTIVITY_TIMEOUT_MS);
+  return parseKeyValueReply(reply).get(name) ?? "";
+}
+
 /** Returns how long this process has been working or waiting for a CPU, in ms. */
 function readOwnDelayMs(): number {
   return performance.eventLoopUtilization().active + (readSchedulerTimes("self")?.waitingMs ?? 0);
 }
 
 async function readCounters(redis: RedisConnection): Promise<ActivityCounters> {
-  return parseActivityCounters(String(await redis.callWithTimeout(ACTIVITY_TIMEOUT_MS, "INFO", "all")));
+  // Only the section "debug" has the time of AOF writes. It is empty before Redis 7.2.
+  const sections = await Promise.all(
+    ["all", "debug"].map((section) => redis.callWithTimeout(ACTIVITY_TIMEOUT_MS, "INFO", section)),
+  );
+  return parseActivityCounters(sections.map(String).join("\r\n"));
 }

@@ -1,11 +1,14 @@
 // The content that the terminal and the console share.
 import { formatBytes, formatSeconds, formatUtcTime } from "../../../base/units.ts";
+import { getUnknownFraction, LOAD_CAUSES } from "../../../cluster/load-causes.ts";
 import {
   describeClientGroup,
   formatLatency,
   formatShare,
   type ActivityReport,
+  type ClientGroup,
 } from "../../../cluster/node-activity-report.ts";
+import { hasInnerCommands } from "./main-thread-usage.ts";
 
 /** One section of a report, as plain text. */
 export interface ActivitySection {
@@ -29,16 +32,28 @@ const createNumberColumns = (...titles: string[]) =>
   titles.map((title) => ({ title, isNumber: true as const }));
 
 function buildMainThreadSection(report: ActivityReport): ActivitySection {
-  const { node, busyFraction, intervalMs, latencyMs, commands, unexplainedFraction } = report;
+  const { node, busyFraction, intervalMs, latencyMs, commands, causes } = report;
   const latency = latencyMs === null ? "the latency is unknown" : `a PING takes ${formatLatency(latencyMs)}`;
-  const rows = commands.map(({ name, share, callsPerSecond, meanMs, likelyClients: [client] }) => [
-    name,
-    formatShare(share),
-    callsPerSecond.toFixed(callsPerSecond < 10 ? 1 : 0),
-    formatLatency(meanMs),
-    client === undefined ? "-" : describeClientGroup(client),
-  ]);
-  const hasNesting = commands.some(({ name }) => /^(?:EVAL|FCALL|EXEC)/.test(name));
+  const describeClient = ([client]: readonly ClientGroup[]) =>
+    client === undefined ? "-" : describeClientGroup(client);
+  const rows = [
+    ...causes.map(({ kind, share, likelyClients }) => ({
+      share,
+      cells: [LOAD_CAUSES[kind].label, formatShare(share), "-", "-", describeClient(likelyClients)],
+    })),
+    ...commands.map(({ name, share, causeShare, callsPerSecond, meanMs, likelyClients }) => ({
+      share: share - causeShare,
+      cells: [
+        name,
+        formatShare(share - causeShare),
+        callsPerSecond.toFixed(callsPerSecond < 10 ? 1 : 0),
+        formatLatency(meanMs),
+        describeClient(likelyClients),
+      ],
+    })),
+  ].sort((a, b) => b.share - a.share);
+  const hasNesting = commands.some(({ name }) => hasInnerCommands(name));
+  const unknown = getUnknownFraction(report);
   return {
     id: "main-thread",
     title: "Main thread",
@@ -48,11 +63,17 @@ function buildMainThreadSection(report: ActivityReport): ActivitySection {
       ...createNumberColumns("Time", "Calls/s", "Mean"),
       { title: "Likely client" },
     ],
-    rows: [...rows, ["unexplained", formatShare(unexplainedFraction), "-", "-", "-"]],
+    rows: [...rows.map(({ cells }) => cells), ["unexplained", formatShare(unknown), "-", "-", "-"]],
     notes: [
       ...(hasNesting ? ["The time of a script or EXEC includes its commands, which are also listed."] : []),
-      ...(unexplainedFraction >= 0.1
-        ? ["Unexplained time is spent outside commands, such as on network I/O, expiration and the AOF."]
+      ...causes
+        .filter(({ share }) => share >= 0.1)
+        .map(
+          ({ kind, share, amount }) =>
+            `About ${formatShare(share)} is spent on ${LOAD_CAUSES[kind].describe(amount)}.`,
+        ),
+      ...(unknown >= 0.1
+        ? ["Unexplained time is spent outside commands, on work that the server does not count."]
         : []),
     ],
   };

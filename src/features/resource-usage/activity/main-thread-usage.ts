@@ -2,22 +2,29 @@ import type { ActivityReport } from "../../../cluster/node-activity-report.ts";
 import { parseInfoMetrics } from "../../../engine/parse-diagnostics.ts";
 import { toCommandName } from "./client-groups.ts";
 
-const MAX_COMMANDS = 8;
 const SCRIPT_COMMAND = /^(?:EVAL|EVALSHA|FCALL)(?:_RO)?$/;
+
+/** A thread that gets less than a fifth of a CPU is not given more allowance. */
+const MAX_SLOWDOWN = 5;
+
+/** Returns true if a command's time includes that of other commands. */
+export const hasInnerCommands = (name: string): boolean => name === "EXEC" || SCRIPT_COMMAND.test(name);
 
 /** A node's counters at one instant. */
 export interface ActivityCounters {
   runId: string;
+  isValkey: boolean;
   /** The numeric fields of `INFO`. */
   metrics: Record<string, number>;
   commands: Map<string, { calls: number; micros: number }>;
 }
 
-/** Parses the reply to `INFO all`. */
+/** Parses the reply to `INFO all`, which that to `INFO debug` may follow. */
 export function parseActivityCounters(info: string): ActivityCounters {
   const stats = [...info.matchAll(/^cmdstat_([^:]+):calls=(\d+),usec=(\d+)/gm)];
   return {
     runId: /^run_id:(\w+)/m.exec(info)?.[1] ?? "",
+    isValkey: /^valkey_version:/m.test(info),
     metrics: parseInfoMetrics(info),
     commands: new Map(
       stats.map(([, name = "", calls, micros]) => [
@@ -28,10 +35,20 @@ export function parseActivityCounters(info: string): ActivityCounters {
   };
 }
 
-type MainThreadUsage = Pick<
+/** What the main thread did in an interval. `commands` has all that ran. */
+export interface MainThreadUsage extends Pick<
   ActivityReport,
   "intervalMs" | "busyFraction" | "unexplainedFraction" | "commands"
->;
+> {
+  /** The work outside commands whose time the server reports, as fractions of the interval. */
+  timed: Record<"expiration" | "forks" | "aof" | "defragmentation", number>;
+  /** How many times longer the work took than its CPU time, because the thread waited for a CPU. At least 1. */
+  slowdown: number;
+  /** Returns the increase of an `INFO` field per second, or 0. */
+  getRate: (name: string) => number;
+  /** Returns an `INFO` field at the end of the interval, or 0. */
+  getValue: (name: string) => number;
+}
 
 /**
  * Computes what the main thread did between two readings. The interval is by the server's clock, so a late reply does not
@@ -55,6 +72,7 @@ export function computeMainThreadUsage(
         callsPerSecond: calls / seconds,
         share,
         meanMs: micros / 1e3 / calls,
+        causeShare: 0,
         likelyClients: [],
       };
     })
@@ -65,22 +83,38 @@ export function computeMainThreadUsage(
   const explained = Math.max(
     sumShares((name) => name === "EXEC"),
     sumShares((name) => SCRIPT_COMMAND.test(name)),
-    sumShares((name) => name !== "EXEC" && !SCRIPT_COMMAND.test(name)),
+    sumShares((name) => !hasInnerCommands(name)),
   );
-  // Valkey's main thread polls while I/O threads are active, so it reports its working time separately since 9.1. The
-  // event loop's duration exists since Redis 7.2. Unlike CPU time, it includes waits for the disk.
-  const workedSeconds =
+  const getRate = (name: string) => Math.max(0, getIncrease(name)) / seconds;
+  const getValue = (name: string) => after.metrics[name] ?? 0;
+  const isDefragmenting = getRate("active_defrag_hits") + getRate("active_defrag_misses") > 0;
+  const timed = {
+    expiration: getRate("expire_cycle_cpu_milliseconds") / 1e3,
+    forks: (getRate("total_forks") * getValue("latest_fork_usec")) / 1e6,
+    aof: getRate("eventloop_duration_aof_sum") / 1e6,
+    // The percentage of a CPU that the server allows itself.
+    defragmentation: isDefragmenting ? getValue("active_defrag_running") / 100 : 0,
+  };
+  const cpu = getRate("used_cpu_user_main_thread") + getRate("used_cpu_sys_main_thread");
+  // Valkey's main thread polls while its I/O threads have work. Only since 9.1 does it report its working time separately.
+  const isPolling =
+    after.isValkey && getRate("io_threaded_reads_processed") + getRate("io_threaded_writes_processed") > 0;
+  // The event loop's duration exists since Redis 7.2. Unlike CPU time, it includes waits for the disk.
+  const worked =
     "used_active_time_main_thread" in after.metrics
-      ? getIncrease("used_active_time_main_thread")
-      : Math.max(
-          getIncrease("eventloop_duration_sum") / 1e6,
-          getIncrease("used_cpu_user_main_thread") + getIncrease("used_cpu_sys_main_thread"),
-        );
-  const busyFraction = Math.min(1, Math.max(explained, workedSeconds / seconds));
+      ? getRate("used_active_time_main_thread")
+      : isPolling
+        ? 0
+        : Math.max(getRate("eventloop_duration_sum") / 1e6, cpu);
+  const busyFraction = Math.min(1, Math.max(explained + timed.expiration + timed.aof, worked));
   return {
     intervalMs: Math.round(seconds * 1000),
     busyFraction,
     unexplainedFraction: Math.max(0, busyFraction - explained),
-    commands: commands.slice(0, MAX_COMMANDS),
+    commands,
+    timed,
+    slowdown: cpu === 0 ? 1 : Math.min(MAX_SLOWDOWN, Math.max(1, (busyFraction - timed.aof) / cpu)),
+    getRate,
+    getValue,
   };
 }

@@ -1,0 +1,58 @@
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { systemClock } from "../../../src/base/clock.ts";
+import { checkMasterActivity } from "../../../src/cluster/checks/activity-checks.ts";
+import { createSnapshotWithTopology } from "../../../src/cluster/cluster-view.ts";
+import { findLoadCulprit, getLikelyClients } from "../../../src/cluster/load-causes.ts";
+import type { ActivityReport } from "../../../src/cluster/node-activity-report.ts";
+import { ActivityMeter } from "../../../src/features/resource-usage/activity/activity-meter.ts";
+import { buildDefaultCluster, FIXTURE_NOW } from "../../support/cluster-builder.ts";
+import { REDIS_8, VALKEY_9 } from "../../support/current-servers.ts";
+import { LoadClients } from "../../support/main-thread-loads.ts";
+import { LOAD_SCENARIOS } from "../../support/main-thread-scenarios.ts";
+import { StandaloneServer } from "../../support/standalone-server.ts";
+
+async function measure(server: StandaloneServer): Promise<ActivityReport> {
+  const redis = await server.connect();
+  onTestFinished(() => redis.close());
+  const meter = new ActivityMeter("redis-master", systemClock);
+  return meter.addClients(redis, (await meter.measure(redis, 1_500))!);
+}
+
+/** Returns the finding as if the master were saturated, which a load cannot achieve on a machine with other work. */
+function toFinding(report: ActivityReport) {
+  const { topology, snapshot } = buildDefaultCluster();
+  const masterActivity = { conditions: ["busy" as const], report: { ...report, time: FIXTURE_NOW } };
+  return checkMasterActivity(createSnapshotWithTopology(topology, { ...snapshot, masterActivity }))!;
+}
+
+describe.for([
+  { name: "the installed Redis", binary: "redis-server" },
+  { name: REDIS_8.name, binary: join(REDIS_8.binDir, "redis-server") },
+  { name: VALKEY_9.name, binary: join(VALKEY_9.binDir, "valkey-server") },
+])("$name", ({ binary }) => {
+  const version = /v=(\S+)/.exec(execFileSync(binary, ["--version"], { encoding: "utf8" }))![1]!;
+  const scenarios = LOAD_SCENARIOS.filter(({ except }) => except?.test(version) !== true);
+
+  it.for(scenarios)("explains $title", { timeout: 90_000 }, async ({ start, culprit, client }) => {
+    const server = await StandaloneServer.start(null, [], binary);
+    onTestFinished(() => server.stop());
+    const clients = new LoadClients({ host: "127.0.0.1", port: server.port });
+    onTestFinished(() => clients.stop());
+    await start(clients);
+
+    const report = await measure(server);
+    const { message, action } = toFinding(report);
+    const item = findLoadCulprit(report);
+    if (culprit === null)
+      expect([item, action], message).toEqual([null, expect.stringContaining("no cure is known")]);
+    else
+      expect(String(item && ("cause" in item ? item.cause.kind : item.command.name)), message).toMatch(
+        culprit,
+      );
+    const named = item === null ? [] : getLikelyClients(item).map(({ name }) => name);
+    expect(named, message).toEqual(client === null ? [] : [client]);
+    if (client !== null) expect(message).toContain(`${client} (user default`);
+  });
+});
