@@ -10,9 +10,7 @@ import type { Topology } from "../config/topology.ts";
 import { parseSize } from "../base/units.ts";
 import { buildOpenApiDocument } from "./openapi.ts";
 import type { SseStreamServer } from "./console-limits.ts";
-import type { LoadResult } from "./background-cache.ts";
-import type { RefreshablePart } from "./background-data.ts";
-import type { ConsolePageModel, ConsolePageModelProvider } from "./cluster-watcher.ts";
+import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
 import { isConnectedReplica } from "../cluster/cluster-view.ts";
 
 /** Returns true for the path of a health check that depends on the cluster's state. */
@@ -39,53 +37,34 @@ export function registerApiRoutes(
     const availability = evaluateAvailability(topology, snapshot, writes);
     return request.json(toStatusJson(topology, snapshot, findings, availability));
   });
-  /** Responds with a part of the supplemental data once it is current, and never with an outdated result. */
-  const serveLoaded = async <T>(
-    request: Request,
-    part: RefreshablePart,
-    select: (view: ConsolePageModel) => LoadResult<T>,
-    respond: (value: T, view: ConsolePageModel) => Response,
-  ): Promise<Response> => {
-    const view = await watcher.getRefreshedView(part);
-    const latest = view === null ? null : select(view);
-    if (view === null || latest === null) return request.text(NOT_LOADED_MESSAGE, 503);
-    return "error" in latest ? request.text(`${latest.error}\n`, 503) : respond(latest.value, view);
-  };
-  app.get("/api/history", (request) =>
-    serveLoaded(
-      request,
-      "failovers",
-      (view) => view.failovers,
-      (failovers, { history }) => {
-        const events = history.filter((event) => !isMasterChange(event));
-        const json = formatHistoryJson(topology.name, mergeHistoryEntries(failovers, events, 0));
-        return request.body(json, 200, { "content-type": "application/json" });
-      },
-    ),
-  );
+  app.get("/api/history", async (request) => {
+    const { history = [], failovers = null } = (await watcher.getRefreshedView("failovers")) ?? {};
+    if (failovers === null) return request.text(NOT_LOADED_MESSAGE, 503);
+    if ("error" in failovers) return request.text(`${failovers.error}\n`, 503);
+    const events = history.filter((event) => !isMasterChange(event));
+    const json = formatHistoryJson(topology.name, mergeHistoryEntries(failovers.value, events, 0));
+    return request.body(json, 200, { "content-type": "application/json" });
+  });
   app.get("/api/report", async (request) => {
     const month = await watcher.getMonthReport(request.req.query("month"));
     return month === null
       ? request.text(INVALID_MONTH_MESSAGE, 400)
       : request.json(toMonthlyAvailabilityReportJson(month));
   });
-  app.get("/api/memory", (request) =>
-    serveLoaded(
-      request,
-      "top",
-      (view) => view.getTop(),
-      (top) => request.json(toTopJson(topology.name, top)),
-    ),
-  );
-  const selectors: [RefreshablePart, (view: ConsolePageModel) => LoadResult<object>][] = [
-    ["clients", (view) => view.clients],
-    ["backups", (view) => view.getBackups()],
-    ["metrics", (view) => view.getMetrics()],
-  ];
-  for (const [part, select] of selectors)
-    app.get(`/api/${part}`, (request) =>
-      serveLoaded(request, part, select, (value) => request.json({ schema: 1, ...value })),
-    );
+  app.get("/api/memory", async (request) => {
+    const latest = (await watcher.getRefreshedView("top"))?.getTop() ?? null;
+    if (latest !== null && "value" in latest) return request.json(toTopJson(topology.name, latest.value));
+    return request.text(latest === null ? NOT_LOADED_MESSAGE : `${latest.error}\n`, 503);
+  });
+  for (const name of ["clients", "backups", "metrics"] as const)
+    app.get(`/api/${name}`, async (request) => {
+      const view = await watcher.getRefreshedView(name);
+      if (view === null) return request.text(NOT_LOADED_MESSAGE, 503);
+      const latest =
+        name === "clients" ? view.clients : name === "backups" ? view.getBackups() : view.getMetrics();
+      if (latest !== null && "value" in latest) return request.json({ schema: 1, ...latest.value });
+      return request.text(latest === null ? NOT_LOADED_MESSAGE : `${latest.error}\n`, 503);
+    });
   app.get("/api/events", (request) =>
     streams.serve(request, async function* (signal) {
       for await (const data of watcher.events(signal)) yield { data };

@@ -161,8 +161,9 @@ export class SupplementalConsoleDataLoader {
 
   getLatest(snapshot: Snapshot, history: readonly HistoryEvent[]): SupplementalConsoleData {
     this.observed = { snapshot, history };
-    const isBackupEvent = ({ kind, by }: HistoryEvent) =>
-      by.startsWith("vedette backup") ||
+    const isBackupEvent = ({ kind, operation }: HistoryEvent) =>
+      // The deletion of a backup is recorded as an operation without a name.
+      (kind === "operation" && operation === undefined) ||
       ["backup", "restore", "archive-gap", "archive-damage", "missing-backups"].includes(kind);
     const linkedReplicaCount = snapshot.nodes.filter(({ link }) => link === "up").length;
     // Loading failovers reads the logs of all nodes, so reload only when the history grows or the number of

@@ -69,7 +69,7 @@ const OWN_COMMANDS: Record<string, { pattern: RegExp; reasons: readonly string[]
   ping: { pattern: /^ping$/, reasons: ["NOAUTH", "LOADING", "MASTERDOWN", "BUSY", "MISCONF"] },
   writeProbe: {
     pattern: /^setrange$/,
-    reasons: ["READONLY", "NOREPLICAS", "OOM", "MISCONF", "LOADING", "MASTERDOWN", "BUSY"],
+    reasons: ["NOREPLICAS", "READONLY", "OOM", "MISCONF", "LOADING", "MASTERDOWN", "BUSY"],
   },
   monitoring: {
     pattern: /^(?:info|role|dbsize|psync|replconf|(?:config|client|latency|memory|slowlog)(?:\|.+)?)$/,
