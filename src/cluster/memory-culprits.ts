@@ -2,7 +2,7 @@ import prettyMs from "pretty-ms";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../base/remedy.ts";
 import { formatBytes, formatSize } from "../base/units.ts";
 import { getDataBytes, type KeyCensusSummary, type KeyGroup } from "./key-census.ts";
-import { findLargestKeyFamily } from "./key-families.ts";
+import { findLargestKeyFamily } from "./key-groups/key-families.ts";
 import {
   forecastMsUntilFull,
   getMasterMemory,

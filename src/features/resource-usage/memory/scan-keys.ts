@@ -4,7 +4,7 @@ import { getDataBytes, MAX_LARGE_KEYS, type KeyGroup, type LargeKey } from "../.
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getKeyspaceInfo, getMemoryInfo, getMemoryOverheadInfo } from "../../../redis/info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { KeyGrouper, type MeasuredKey } from "./key-grouper.ts";
+import { KeyGrouper, type MeasuredKey } from "../../../cluster/key-groups/key-grouper.ts";
 
 /** One call blocks the node for about 1 ms. */
 const KEYS_PER_CALL = 250;

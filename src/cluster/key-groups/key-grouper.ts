@@ -1,5 +1,5 @@
-import { splitNamePattern } from "../../../base/untrusted-names.ts";
-import type { KeyGroup } from "../../../cluster/key-census.ts";
+import { splitNamePattern } from "../../base/untrusted-names.ts";
+import type { KeyGroup } from "../key-census.ts";
 
 /** A key as the census reads it. `name` has one character for each byte, and may be shortened. */
 export interface MeasuredKey {

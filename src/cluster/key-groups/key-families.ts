@@ -1,4 +1,4 @@
-import type { KeyGroup } from "./key-census.ts";
+import type { KeyGroup } from "../key-census.ts";
 
 /** A family counts only if it has this many times the bytes of its largest member. Otherwise, that member says more. */
 const MIN_FAMILY_FACTOR = 3;
