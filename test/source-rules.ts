@@ -139,7 +139,7 @@ const PURE_FILES = [
   /^src\/features\/hosts\/(deployed-build|deployment-revision|distribution-units)\.ts$/,
   /^src\/features\/lifecycle\/(initial-master|start-preconditions|systemd-unit)\.ts$/,
   /^src\/features\/resource-usage\/activity\/blocking-commands\.ts$/,
-  /^src\/features\/resource-usage\/memory\/(census-history|key-grouper|memory-report|steady-growth)\.ts$/,
+  /^src\/features\/resource-usage\/memory\/(census-history|memory-report|steady-growth)\.ts$/,
   /^src\/features\/upgrade\/preflight\/preflight-(report|settings|users)\.ts$/,
 ];
 

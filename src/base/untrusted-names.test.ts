@@ -1,5 +1,6 @@
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { escapeName, toNamePattern } from "./untrusted-names.ts";
+import { escapeKeyName, escapeName, matchesPattern, toNamePattern } from "./untrusted-names.ts";
 
 describe("toNamePattern", () => {
   it.each([
@@ -22,17 +23,58 @@ describe("toNamePattern", () => {
     ["reset:jane.doe@example.com", "reset:*"],
     ["export:mary.jones%40example.com", "export:*"],
     ["{550e8400-e29b-41d4-a716-446655440000}.followers", "{*}.followers"],
-    ["tenant42_orders_7", "tenant*"],
+    ["tenant42_orders_7", "tenant*_orders_*"],
     ["rate:10.0.0.7:1767225600", "rate:*"],
     ["log:\u001b[2J\n<b>", "log:*"],
-    ["a:b:c:d:e:f:g:h:i:j", "a:b:c:d:e:f:g:h:*"],
+    ["a:b:c:d:e:f:g:h:i:j:k:l:m:n:o:p:q:r", "a:b:c:d:e:f:g:h:i:j:k:l:m:n:o:p:*"],
+    ["550e8400-face-41d4-abcd-446655440000.reply.celery.pidbox", "*.reply.celery.pidbox"],
+    ["celery@worker1.celery.pidbox", "*.celery.pidbox"],
+    ["8412_cart", "*_cart"],
+    ["user#8412#cart", "user#*#cart"],
+    ["tenant=5;kind=order", "tenant=*;kind=order"],
+    ["orders@9f8e", "orders@*"],
+    ["order(123)", "order(*)"],
+    ["user[123].cart", "user*.cart"],
+    ["cache::users::12::name", "cache::users::*::name"],
+    ["App\\Models\\User:12", "App*Models*User:*"],
+    ["page:%2Fproducts%2F12", "page:*products*"],
+    ["\ufffd\ufffd\u0000\u0005t\u0000\u001csession:1234", "*session:*"],
+    ["user\u0000\ufffd7Q\u0001cart", "user*cart"],
+    ["用户:123:购物车", "用户:*:购物车"],
+    ["device:aa:bb:3f:cc:01:de:state", "device:*:state"],
+    ["otp_jane@example.com", "otp_*"],
+    ["reset:jane_doe@mail.example.co.uk:token", "reset:*:token"],
+    ["api-7d9f8c6b5-xkqzp", "api-*"],
+    [`sess:${"x9".repeat(500)}:data`, "sess:*:data"],
     ["", ""],
   ])("reduces %j to %j", (name, pattern) => {
     expect(toNamePattern(name)).toBe(pattern);
   });
 
   it("returns a short pattern for a huge name", () => {
-    expect(toNamePattern(`big:${"word-".repeat(200_000)}`)).toBe("big:*");
+    expect(toNamePattern(`big:${"word-".repeat(200_000)}`)).toMatch(/^big:[-a-z]{1,120}\*$/);
+  });
+
+  it("returns the name itself, or a harmless pattern that matches it", async () => {
+    const pieces = [
+      "cart",
+      "Id",
+      "7f3",
+      "я",
+      "ключ",
+      "a@b.io",
+      "%2F",
+      ...Array.from("\0\u001b\u202e\ufffd:/|_-.{}() #=@*?[]\\<>&\"'`$"),
+    ];
+    const names = fc.array(fc.constantFrom(...pieces), { maxLength: 30 }).map((parts) => parts.join(""));
+    await fc.assert(
+      fc.property(names, (name) => {
+        const pattern = toNamePattern(name);
+        expect(matchesPattern(pattern, name), pattern).toBe(true);
+        expect(pattern).not.toMatch(/[?[\]\\<>&"'`$\p{C}]/u);
+      }),
+      { seed: 1, numRuns: 3_000 },
+    );
   });
 });
 
@@ -41,7 +83,11 @@ describe("escapeName", () => {
     expect(escapeName(Buffer.from([0x61, 0x1b, 0x22, 0x5c, 0xff]))).toBe(String.raw`a\x1b\"\\\xff`);
   });
 
-  it("shortens a long name", () => {
-    expect(escapeName("x".repeat(1e6))).toBe(`${"x".repeat(100)}...`);
+  it("keeps both ends of a long name", () => {
+    expect(escapeName(`a${"x".repeat(1e6)}z`)).toBe(`a${"x".repeat(49)}...${"x".repeat(49)}z`);
+  });
+
+  it("keeps a key's name complete", () => {
+    expect(escapeKeyName(Buffer.from("x".repeat(5_000)))).toHaveLength(5_000);
   });
 });

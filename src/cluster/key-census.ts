@@ -8,10 +8,31 @@ export interface KeyGroup {
   /** As `TYPE` reports it. */
   type: string;
   keys: number;
-  /** The sum of `MEMORY USAGE`, which estimates the size of a collection from some of its elements. */
+  /** The sum of `MEMORY USAGE`, which estimates the size of a large collection from some of its elements. */
   bytes: number;
+  /** The bytes that expire neither with their key nor as fields of a hash. */
   bytesWithoutTtl: number;
+  /** The bytes in the expiring fields of hashes that have no TTL themselves. */
+  bytesWithFieldTtl: number;
   largestKeyBytes: number;
+  /** Set if most of a sample of the keys are jobs. */
+  jobs?: JobSample;
+}
+
+/** Identifies a group across censuses. */
+export const getGroupId = ({
+  database,
+  type,
+  pattern,
+}: Pick<KeyGroup, "database" | "type" | "pattern">): string => `${database} ${type} ${pattern}`;
+
+export const JOB_FRAMEWORKS = ["BullMQ", "RQ"] as const;
+
+/** What a sample of job hashes has shown. */
+export interface JobSample {
+  framework: (typeof JOB_FRAMEWORKS)[number];
+  /** The share of the bytes in jobs that have completed or failed, from 0 to 1. */
+  finishedShare: number;
 }
 
 /** The number of large keys that a census lists. */
@@ -19,25 +40,43 @@ export const MAX_LARGE_KEYS = 10;
 
 /** One large key. Its name may be secret, so only an operator's screen may show it. */
 export interface LargeKey extends Pick<KeyGroup, "database" | "pattern" | "type" | "bytes"> {
-  /** The result of `escapeName`. */
+  /** The result of `escapeKeyName`. */
   name: string;
+  /** Also true for a hash whose fields expire. */
   hasTtl: boolean;
 }
 
 /** Adds the change in bytes since the census's baseline, which is null without a baseline. */
 export type WithGrowth<T> = T & { growthBytes: number | null };
 
-/** The parts of `used_memory` that `INFO memory` reports, in bytes. */
+/** The parts of `used_memory` that `INFO` reports, in bytes. */
 export interface MemoryOverhead {
   clients: number;
   backlog: number;
   replicas: number;
   aof: number;
   scripts: number;
+  functions: number;
+  /** These four are estimated from counts, and lack the length of the names. */
+  subscriptions: number;
+  tracking: number;
+  watchedKeys: number;
+  blockingKeys: number;
   startup: number;
   /** The hash tables of the databases. `MEMORY USAGE` counts a share of them too, which depends on the version. */
   tables: number;
 }
+
+/** The parts that an application's clients can make grow without a limit. */
+export const CLIENT_MADE_PARTS = [
+  "clients",
+  "scripts",
+  "functions",
+  "subscriptions",
+  "tracking",
+  "watchedKeys",
+  "blockingKeys",
+] as const;
 
 /** The result of the last key census. It contains no complete key name, unless all parts of that name are fixed. */
 export interface KeyCensusSummary {
@@ -54,6 +93,8 @@ export interface KeyCensusSummary {
   dataBytes: number;
   /** The master's overhead when the census began. */
   overhead: MemoryOverhead;
+  /** The master's replication ID when the census began. A restore or a restart changes it. */
+  replId: string | null;
   /** The master's `evicted_keys` when the census began. */
   evictedKeys: number;
   /** The largest groups, largest first. */
@@ -73,6 +114,8 @@ export interface MemoryGrowth {
 
 /** Returns the memory that the keys and their tables take, together with anything that `INFO` does not report. */
 export function getDataBytes(usedBytes: number, overhead: MemoryOverhead): number {
-  const { clients, backlog, replicas, aof, scripts, startup } = overhead;
-  return usedBytes - clients - backlog - replicas - aof - scripts - startup;
+  return Object.values(overhead).reduce(
+    (rest: number, bytes: number) => rest - bytes,
+    usedBytes + overhead.tables,
+  );
 }

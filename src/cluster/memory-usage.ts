@@ -12,6 +12,9 @@ export interface MasterMemoryUsage {
   overhead: MemoryOverhead;
   keys: number;
   evictedKeys: number;
+  /** The replication ID, and the one before the last failover. */
+  replId: string | null;
+  replId2: string | null;
 }
 
 export type MemoryPart = "keys" | keyof MemoryOverhead | "unexplained";
@@ -24,6 +27,11 @@ export const MEMORY_PART_LABELS: Record<MemoryPart, string> = {
   replicas: "replica buffers",
   aof: "AOF buffer",
   scripts: "scripts",
+  functions: "functions",
+  subscriptions: "subscriptions",
+  tracking: "tracking table",
+  watchedKeys: "watched keys",
+  blockingKeys: "blocking keys",
   startup: "empty server",
   unexplained: "unexplained",
 };
@@ -38,7 +46,7 @@ export const GROWTH_VALID_MS = 45_000;
 export const STEADY_GROWTH_SHARE = 0.02;
 /** Without `maxmemory`, changes are compared with at least this size (bytes). */
 const MIN_SCALE_BYTES = 64 * 2 ** 20;
-const MIN_KEY_COUNT_CHANGE = 100_000;
+const MIN_KEY_COUNT_CHANGE = { added: 100_000, deleted: 1_000 };
 
 /** Returns the memory of the node that the Sentinels report as master, or null if it is unknown. */
 export function getMasterMemory({
@@ -60,6 +68,8 @@ export function getNodeMemory(status: RedisStatus): MasterMemoryUsage | null {
     overhead: memoryOverhead,
     keys: countKeys(status) ?? 0,
     evictedKeys: status.evictedKeys ?? 0,
+    replId: status.replId,
+    replId2: status.replId2 ?? null,
   };
 }
 
@@ -69,15 +79,16 @@ export function isNearlyFull({ usedBytes, maxBytes }: MasterMemoryUsage): boolea
 }
 
 /**
- * Divides the used memory into parts that add up to it, in bytes. `unexplained` includes every change of the keys since
- * the census, so it can be negative.
+ * Divides the used memory into parts that add up to it, in bytes. `unexplained` includes all growth of the keys since
+ * the census.
  */
 export function splitMemory(
   { usedBytes, overhead }: MasterMemoryUsage,
   census: Pick<KeyCensusSummary, "keyBytes"> | null,
 ): Record<MemoryPart, number> {
-  const keys = census?.keyBytes ?? 0;
-  const rest = getDataBytes(usedBytes, overhead) - keys;
+  const dataBytes = getDataBytes(usedBytes, overhead);
+  const keys = Math.max(0, Math.min(census?.keyBytes ?? 0, dataBytes));
+  const rest = dataBytes - keys;
   // The keys' sizes already include an unknown share of the tables, so the tables get only what is left.
   const tables = Math.max(0, Math.min(overhead.tables, rest));
   return { keys, ...overhead, tables, unexplained: rest - tables };
@@ -104,8 +115,27 @@ export function hasDataChanged(
  */
 export function haveKeysChanged(memory: MasterMemoryUsage, census: KeyCensusSummary): boolean {
   const evicted = Math.abs(memory.evictedKeys - census.evictedKeys);
-  const added = census.stopReason === null ? Math.abs(memory.keys - census.keys) : 0;
-  return evicted > 0.05 * census.keys || added > Math.max(MIN_KEY_COUNT_CHANGE, census.keys / 4);
+  const added = census.stopReason === null ? memory.keys - census.keys : 0;
+  const minChange = MIN_KEY_COUNT_CHANGE[added > 0 ? "added" : "deleted"];
+  return evicted > 0.05 * census.keys || Math.abs(added) > Math.max(minChange, census.keys / 4);
+}
+
+/** Returns true unless the master's data is known to continue the data of the census. It does not after a full restore. */
+export function hasHistoryChanged({ replId, replId2 }: MasterMemoryUsage, census: KeyCensusSummary): boolean {
+  return census.replId !== replId && (census.replId === null || census.replId !== replId2);
+}
+
+/** Returns true if the census no longer describes the master's keys. */
+export function isCensusOutdated(memory: MasterMemoryUsage, census: KeyCensusSummary): boolean {
+  return (
+    hasHistoryChanged(memory, census) || hasDataChanged(memory, census) || haveKeysChanged(memory, census)
+  );
+}
+
+/** Returns true if the census may name keys that no longer exist, as after a restore or a large deletion. */
+export function mayNameMissingKeys(memory: MasterMemoryUsage, census: KeyCensusSummary): boolean {
+  const hasShrunk = getDataBytes(memory.usedBytes, memory.overhead) < census.dataBytes;
+  return hasHistoryChanged(memory, census) || (hasShrunk && hasDataChanged(memory, census));
 }
 
 /** Returns the time until the master reaches `maxmemory` at its present growth, in ms. Null unless it grows steadily. */

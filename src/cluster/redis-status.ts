@@ -2,7 +2,6 @@ import {
   getClientsInfo,
   getKeyspaceInfo,
   getMemoryInfo,
-  getMemoryOverheadInfo,
   hasExpiringKeys,
   parseInfo,
   getPersistenceInfo,
@@ -19,6 +18,7 @@ import { isPasswordlessDefaultUser } from "../redis/access.ts";
 import type { RedisError } from "../redis/redis-error.ts";
 import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
 import type { NodeId, RedisNode } from "../config/topology.ts";
+import { getMemoryOverheadInfo } from "../redis/memory-overhead.ts";
 import type { NodeBatchResult } from "./batch-query.ts";
 import { classifyQueryFailure } from "./failure-cause.ts";
 import type { NodeProcess, NodeState, Progress, RedisStatus } from "./snapshot.ts";

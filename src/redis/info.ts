@@ -156,22 +156,6 @@ export function getMemoryInfo(info: ParsedInfo) {
   };
 }
 
-/** Divides `used_memory_overhead` into its parts, in bytes (getMemoryOverheadData in object.c). */
-export function getMemoryOverheadInfo(info: ParsedInfo) {
-  const field = createFieldReader(info, "memory");
-  const read = (name: string) => field.count(name) ?? 0;
-  const parts = {
-    clients: read("mem_clients_normal"),
-    backlog: read("mem_replication_backlog"),
-    replicas: read("mem_clients_slaves"),
-    aof: read("mem_aof_buffer"),
-    scripts: read("used_memory_scripts"),
-    startup: read("used_memory_startup"),
-  };
-  const sum = Object.values(parts).reduce((total, bytes) => total + bytes);
-  return { ...parts, tables: Math.max(0, read("used_memory_overhead") - sum) };
-}
-
 /** Returns the number of connected clients and the client limit from the `clients` section of `INFO`. */
 export function getClientsInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "clients");
@@ -265,6 +249,11 @@ export function hasExpiringKeys(info: ParsedInfo): boolean {
   return [...(info.get("keyspace")?.values() ?? [])].some((value) => /\bexpires=[1-9]/.test(value));
 }
 
+/** Returns true if the `keyspace` section of `INFO` counts a hash with expiring fields in a database such as `db0`. */
+export function hasExpiringFields(info: ParsedInfo, database: string): boolean {
+  return /\b(?:subexpiry|keys_with_volatile_items)=[1-9]/.test(info.get("keyspace")?.get(database) ?? "");
+}
+
 /**
  * Returns `{ tilt }` from the `sentinel` section of `INFO`. A Sentinel in TILT mode takes no action.
  */
@@ -273,7 +262,7 @@ export function getSentinelTiltInfo(info: ParsedInfo) {
   return { tilt: field.flag("sentinel_tilt") };
 }
 
-function createFieldReader(info: ParsedInfo, section: string) {
+export function createFieldReader(info: ParsedInfo, section: string) {
   const fields = info.get(section);
   const text = (name: string): string | null => {
     const value = fields?.get(name);

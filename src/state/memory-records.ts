@@ -1,10 +1,11 @@
 import * as z from "zod";
-import type {
-  KeyCensusSummary,
-  LargeKey,
-  MemoryGrowth,
-  MemoryOverhead,
-  WithGrowth,
+import {
+  JOB_FRAMEWORKS,
+  type KeyCensusSummary,
+  type LargeKey,
+  type MemoryGrowth,
+  type MemoryOverhead,
+  type WithGrowth,
 } from "../cluster/key-census.ts";
 import type { StateRecord } from "./cluster-store.ts";
 
@@ -14,6 +15,11 @@ const overheadSchema = z.object({
   replicas: z.number(),
   aof: z.number(),
   scripts: z.number(),
+  functions: z.number().default(0),
+  subscriptions: z.number().default(0),
+  tracking: z.number().default(0),
+  watchedKeys: z.number().default(0),
+  blockingKeys: z.number().default(0),
   startup: z.number(),
   tables: z.number(),
 });
@@ -41,6 +47,7 @@ export const KEY_CENSUS_RECORD: StateRecord<KeyCensusSummary> = {
     keyBytes: z.number(),
     stopReason: z.string().nullable(),
     dataBytes: z.number(),
+    replId: z.string().nullable().default(null),
     evictedKeys: z.number(),
     overhead: overheadSchema,
     groups: z.array(
@@ -48,7 +55,9 @@ export const KEY_CENSUS_RECORD: StateRecord<KeyCensusSummary> = {
         ...SIZE_FIELDS,
         keys: z.number(),
         bytesWithoutTtl: z.number(),
+        bytesWithFieldTtl: z.number().default(0),
         largestKeyBytes: z.number(),
+        jobs: z.object({ framework: z.enum(JOB_FRAMEWORKS), finishedShare: z.number() }).exactOptional(),
       }),
     ),
     baseline: z

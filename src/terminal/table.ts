@@ -4,7 +4,7 @@ import { toSingleLine } from "../base/errors.ts";
 /** The maximum width of terminal output, in columns. */
 export const TERMINAL_WIDTH = 100;
 
-interface Column {
+export interface Column {
   title: string;
   align?: "right";
   /**

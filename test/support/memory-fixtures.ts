@@ -10,6 +10,7 @@ import { mapNodes, type Directive, type Topology } from "../../src/config/topolo
 import { FIXTURE_NOW } from "./cluster-builder.ts";
 
 export const MIB = 2 ** 20;
+const REPL_ID = "c".repeat(40);
 
 export const NO_OVERHEAD: MemoryOverhead = {
   clients: 0,
@@ -17,6 +18,11 @@ export const NO_OVERHEAD: MemoryOverhead = {
   replicas: 0,
   aof: 0,
   scripts: 0,
+  functions: 0,
+  subscriptions: 0,
+  tracking: 0,
+  watchedKeys: 0,
+  blockingKeys: 0,
   startup: 0,
   tables: 0,
 };
@@ -29,7 +35,13 @@ export function createKeyGroup(
 ): WithGrowth<KeyGroup> {
   const bytes = mebibytes * MIB;
   const [type, keys] = pattern.includes("*") ? ["string", 1_000] : ["list", 1];
-  const sizes = { bytes, bytesWithoutTtl: bytes, largestKeyBytes: bytes / keys, growthBytes: null };
+  const sizes = {
+    bytes,
+    bytesWithoutTtl: bytes,
+    bytesWithFieldTtl: 0,
+    largestKeyBytes: bytes / keys,
+    growthBytes: null,
+  };
   return { database: 0, pattern, type, keys, ...sizes, ...overrides };
 }
 
@@ -63,6 +75,7 @@ export function createCensus(
     stopReason: null,
     dataBytes: keyBytes,
     overhead: NO_OVERHEAD,
+    replId: REPL_ID,
     evictedKeys: 0,
     groups,
     baseline: hasBaseline
@@ -94,7 +107,13 @@ export function withMemoryUsage(
   return {
     ...snapshot,
     keyCensus,
-    nodes: snapshot.nodes.map((node) => ({ ...node, ...memory, keys: { db0: 1 }, evictedKeys: 0 })),
+    nodes: snapshot.nodes.map((node) => ({
+      ...node,
+      ...memory,
+      keys: { db0: keyCensus?.groups.reduce((sum, { keys }) => sum + keys, 0) ?? 1 },
+      evictedKeys: 0,
+      replId: REPL_ID,
+    })),
   };
 }
 

@@ -79,6 +79,11 @@ describe("the cause of MEMORY_HIGH", () => {
   it.each([
     ["clients", "200 MiB is in client buffers", "vedette top"],
     ["scripts", "200 MiB is in cached scripts", "SCRIPT FLUSH"],
+    ["functions", "200 MiB is in function libraries", "FUNCTION LIST"],
+    ["subscriptions", "200 MiB is in Pub/Sub subscriptions", "unsubscribe"],
+    ["tracking", "200 MiB is in the CLIENT TRACKING table", "vedette switchover"],
+    ["watchedKeys", "200 MiB is in watched keys", "UNWATCH"],
+    ["blockingKeys", "200 MiB is in the keys that blocked clients wait for", "wait for fewer keys"],
     ["backlog", "200 MiB is in the replication backlog", "repl-backlog-size to 64mb or less"],
     ["addedBytes", "200 MiB is memory that no key census explains", "vedette top --census"],
   ] as const)("is not a key if %s fill the memory", (part, cause, action) => {
@@ -128,8 +133,22 @@ describe("the cause of MEMORY_HIGH", () => {
     });
     expect(explain(census, { addedBytes: 210 * MIB })).toEqual({
       cause: "memory that no key census explains grew by 210 MiB in 1 hour",
-      action: expect.stringContaining("a few huge elements"),
+      action: expect.stringContaining("the cause is unknown"),
     });
+  });
+
+  it("is not a key from before a restore", () => {
+    const census = createCensus([createKeyGroup("a:*", 240)], { replId: "before the restore" });
+    expect(explain(census)).toEqual({
+      cause: "240 MiB is memory that no key census explains (outdated key census of 1 second ago)",
+      action: expect.stringContaining("top --census"),
+    });
+  });
+
+  it("has no command that lists the whole database if the names have no fixed word", () => {
+    expect(explain(createCensus([createKeyGroup("*", 240)])).action).toContain(
+      "SCAN 0 TYPE string COUNT 100",
+    );
   });
 
   it("says that evictions have outdated the census", () => {
@@ -140,6 +159,28 @@ describe("the cause of MEMORY_HIGH", () => {
   it("says that the census is incomplete", () => {
     const census = createCensus([createKeyGroup("a:*", 240)], { stopReason: "the replica lags" });
     expect(explain(census).cause).toContain("(incomplete key census of 1 second ago)");
+  });
+});
+
+describe("the cure for jobs", () => {
+  const cure = (mebibytes: number, finishedShare: number) =>
+    explain(
+      createCensus([
+        createKeyGroup("bull:mail:*", mebibytes, {
+          type: "hash",
+          jobs: { framework: "BullMQ", finishedShare },
+        }),
+      ]),
+    ).action;
+
+  it("is more workers while they can write, and more memory first once they cannot", () => {
+    expect(cure(240, 0)).toMatch(/^start or add workers/);
+    expect(cure(255, 0)).toMatch(/^first raise maxmemory.*; then start or add workers/);
+  });
+
+  it("is not more workers if the jobs have finished", () => {
+    expect(cure(240, 1)).toMatch(/^remove the finished jobs with queue\.clean/);
+    expect(cure(240, 1)).not.toContain("workers");
   });
 });
 
@@ -194,6 +235,6 @@ it.each([-30, 0, 5, 60])(
     const memory = getMasterMemory(snapshot)!;
     const parts = splitMemory(memory, census);
     expect(Object.values(parts).reduce((sum, bytes) => sum + bytes)).toBe(memory.usedBytes);
-    expect(parts.unexplained).toBe((added < 0 ? added + 10 : added) * MIB);
+    expect(parts.unexplained).toBe(Math.max(0, added) * MIB);
   },
 );

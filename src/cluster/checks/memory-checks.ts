@@ -4,13 +4,16 @@ import { getDirectiveValue, isCacheByDesign } from "../../config/topology.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 import { countKeys } from "../data-choice.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { describeMemoryCause, findMemoryCulprits, formatRoughly, getMemoryCure } from "../memory-culprits.ts";
-import { forecastMsUntilFull, NEARLY_FULL_FRACTION } from "../memory-usage.ts";
+import { describeMemoryCause, findMemoryCulprits, formatCount, formatRoughly } from "../memory-culprits.ts";
+import { getMemoryCure, getTrackingCure } from "../memory-cure.ts";
+import { findHoldingClient } from "../memory-holders.ts";
+import { forecastMsUntilFull, getNodeMemory, NEARLY_FULL_FRACTION } from "../memory-usage.ts";
+import { toClientLabel } from "../node-activity-report.ts";
 import type { RedisStatus } from "../snapshot.ts";
 
 /** Reports a node whose memory is nearly full or will be full soon, with the cause. */
 export function checkMemory(view: SnapshotWithTopology, node: RedisStatus): Finding | null {
-  return checkTrackingTable(node) ?? checkMemoryUsage(view, node);
+  return checkTrackingTable(view, node) ?? checkMemoryUsage(view, node);
 }
 
 /**
@@ -20,17 +23,21 @@ export function checkMemory(view: SnapshotWithTopology, node: RedisStatus): Find
  * or is evicted, so on a full node more names than keys means that eviction cannot free the table. Replicas
  * have their own table and may be promoted.
  */
-function checkTrackingTable(status: RedisStatus): Finding | null {
+function checkTrackingTable(
+  { topology, snapshot }: SnapshotWithTopology,
+  status: RedisStatus,
+): Finding | null {
   const { node, role, memoryBytes, maxMemoryBytes, trackedKeys } = status;
   const keyCount = countKeys(status);
   if (memoryBytes === null || !maxMemoryBytes || memoryBytes <= NEARLY_FULL_FRACTION * maxMemoryBytes)
     return null;
   if (keyCount === null || (trackedKeys ?? 0) <= keyCount) return null;
-  const isMaster = role === "master";
-  const refusesWrites = isMaster && isOutOfMemory(status, status.evictionPolicy);
+  const memory = getNodeMemory(status);
+  const client = memory && findHoldingClient(snapshot, memory, "tracking");
+  const refusesWrites = role === "master" && isOutOfMemory(status, status.evictionPolicy);
   return createFinding("TRACKING_TABLE_LARGE", refusesWrites ? "error" : "warning", node, {
-    message: `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and rejects writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted`,
-    action: advise`stop the client that uses CLIENT TRACKING, then run ${isMaster ? advise`${vedette`switchover`} and ` : ""}${vedette`restart ${node}`}`,
+    message: `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and rejects writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted${client === null ? "" : `; it is now used by client ${toClientLabel(client)}`}`,
+    action: getTrackingCure(topology, status, client),
   });
 }
 
@@ -64,15 +71,8 @@ function checkMemoryUsage(view: SnapshotWithTopology, status: RedisStatus): Find
   if (evictsKeys && isCacheByDesign(topology)) return null;
   const used = `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory`;
   const forecast = msUntilFull === null ? "" : ` and will be full in ${formatRoughly(msUntilFull)}`;
-  const effect = refusesWrites
-    ? "it rejects writes (OOM)"
-    : evictsKeys
-      ? "it evicts keys to stay below the limit"
-      : "it may reject writes when it reaches the limit";
+  const effect = describeEffect(status, policy);
   const cause = isServing ? describeMemoryCause(snapshot) : null;
-  const tracking = status.trackedKeys
-    ? `; this includes ${status.trackedKeys} key names stored for CLIENT TRACKING`
-    : "";
   // The ACL log stores denied key, channel and user names at full length. INFO does not report its size.
   const isUnexplained = findMemoryCulprits(snapshot).every(({ kind }) => kind === "unexplained");
   const aclLog =
@@ -81,9 +81,21 @@ function checkMemoryUsage(view: SnapshotWithTopology, status: RedisStatus): Find
       : "";
   const severity = refusesWrites ? "error" : evictsKeys ? "info" : "warning";
   return createFinding(isHigh ? "MEMORY_HIGH" : "MEMORY_GROWING", severity, node, {
-    message: `${used}${forecast}: ${effect}${cause === null ? "" : `; ${cause}`}${tracking}`,
-    action: advise`${getMemoryCure(snapshot)}${aclLog}`,
+    message: `${used}${forecast}: ${effect}${cause === null ? "" : `; ${cause}`}`,
+    action: advise`${getMemoryCure(topology, snapshot)}${aclLog}`,
   });
+}
+
+/** Says what the limit does to the application, now or when the node reaches it. */
+function describeEffect(status: RedisStatus, policy: string): string {
+  const { evictedKeys, hasExpiringKeys } = status;
+  const isVolatile = policy.startsWith("volatile-");
+  const evicted = evictedKeys ? ` (${formatCount(evictedKeys)} since its start)` : "";
+  if (isOutOfMemory(status, policy))
+    return `it rejects writes (OOM)${isVolatile && evictedKeys ? `, and has evicted all keys with a TTL${evicted}` : ""}`;
+  if (policy.startsWith("allkeys-")) return "it evicts keys to stay below the limit";
+  if (!isVolatile || hasExpiringKeys === false) return "it rejects writes when it reaches the limit";
+  return `at the limit, it evicts keys that have a TTL${evicted}, and rejects writes once none is left`;
 }
 
 /** Returns the `maxmemory-policy` that a node runs with. If it did not answer, returns the one that it would start with. */

@@ -1,4 +1,6 @@
+import { listWiderPatterns } from "../../base/untrusted-names.ts";
 import type { KeyGroup } from "../key-census.ts";
+import { addTotals } from "./key-grouper.ts";
 
 /** A family counts only if it has this many times the bytes of its largest member. Otherwise, that member says more. */
 const MIN_FAMILY_FACTOR = 3;
@@ -21,7 +23,7 @@ export function findLargestKeyFamily(amounts: ReadonlyMap<KeyGroup, number>): Ke
     { pattern: string; members: KeyGroup[]; bytes: number; maxBytes: number }
   >();
   for (const [group, bytes] of [...amounts].filter((each) => each[1] > 0).sort((a, b) => b[1] - a[1]))
-    for (const pattern of listMatchingPatterns(group.pattern)) {
+    for (const pattern of new Set([group.pattern, ...listWiderPatterns(group.pattern)])) {
       const id = `${group.type} ${pattern}`;
       const family = families.get(id) ?? { pattern, members: [], bytes: 0, maxBytes: bytes };
       families.set(id, { ...family, members: [...family.members, group], bytes: family.bytes + bytes });
@@ -32,23 +34,5 @@ export function findLargestKeyFamily(amounts: ReadonlyMap<KeyGroup, number>): Ke
     .sort((one, other) => other.bytes - one.bytes);
   if (largest === undefined) return null;
   const { members, pattern } = largest;
-  return { members, total: { ...members.reduce(addGroup), pattern } };
-}
-
-/** Returns the pattern, and each pattern that has a wildcard for one of its words and keeps another word. */
-function listMatchingPatterns(pattern: string): Set<string> {
-  const wider = [...pattern.matchAll(/[A-Za-z\d]+\*?/g)].map(
-    ({ index, 0: word }) => `${pattern.slice(0, index)}*${pattern.slice(index + word.length)}`,
-  );
-  return new Set([pattern, ...wider.filter((each) => /[A-Za-z]/.test(each))]);
-}
-
-function addGroup(sum: KeyGroup, group: KeyGroup): KeyGroup {
-  return {
-    ...sum,
-    keys: sum.keys + group.keys,
-    bytes: sum.bytes + group.bytes,
-    bytesWithoutTtl: sum.bytesWithoutTtl + group.bytesWithoutTtl,
-    largestKeyBytes: Math.max(sum.largestKeyBytes, group.largestKeyBytes),
-  };
+  return { members, total: { ...members.reduce(addTotals), pattern } };
 }

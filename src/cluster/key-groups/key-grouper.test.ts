@@ -10,7 +10,8 @@ const createKey = (name: string, overrides: Partial<MeasuredKey> = {}): Measured
   name,
   type: "string",
   bytes: 100,
-  hasTtl: false,
+  bytesWithoutTtl: overrides.bytes ?? 100,
+  bytesWithFieldTtl: 0,
   ...overrides,
 });
 const times = (count: number, create: (index: number) => MeasuredKey) =>
@@ -26,7 +27,7 @@ function group(keys: readonly MeasuredKey[]) {
 
 it("sums the keys of each database, type and pattern", () => {
   const { groups } = group([
-    createKey("cart:1:items", { bytes: 300, hasTtl: true }),
+    createKey("cart:1:items", { bytes: 300, bytesWithoutTtl: 0 }),
     createKey("cart:22:items"),
     createKey("cart:3:items", { database: 1, bytes: 50 }),
     createKey("cart:4:items", { type: "hash", bytes: 10 }),
@@ -62,6 +63,34 @@ it("hides the start of a token that happens to look like a word", () => {
 it("keeps many Base64 tokens in one group", () => {
   const toToken = (index: number) => createHash("sha1").update(String(index)).digest("base64url");
   expect(group(times(30_000, (index) => createKey(`sess:${toToken(index)}`))).patterns).toEqual(["sess:*"]);
+});
+
+const toDigest = (index: number) => createHash("sha256").update(String(index)).digest();
+
+it.each([
+  [
+    "*.reply.celery.pidbox",
+    (id: Buffer) =>
+      `${id.toString("hex", 0, 16).replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-")}.reply.celery.pidbox`,
+  ],
+  ["*_profile", (id: Buffer) => `${id.toString("base64url")}_profile`],
+  ["sess:*:data", (id: Buffer) => `sess:${id.toString("base64")}:data`],
+  ["*|cart", (id: Buffer) => `${toWord(id.readUInt32LE())}|cart`],
+  ["user:*:cart", (id: Buffer) => `user:${id.toString("utf8", 0, 16)}:cart`],
+  ["*:inbox", (id: Buffer) => `${id.toString("utf8", 0, 8)}:inbox`],
+  ["token*", (id: Buffer) => `token\u0000${id.toString("utf8", 0, 16)}`],
+])("puts nearly all random names of the form %s into one group", (pattern, toName) => {
+  for (const count of [200, 5_000]) {
+    const [largest] = group(times(count, (index) => createKey(toName(toDigest(index))))).groups;
+    expect(largest).toMatchObject({ pattern });
+    expect(largest!.keys).toBeGreaterThan(0.95 * count);
+  }
+});
+
+it("finds the group of every key, also of one that joined another group", () => {
+  const keys = times(3_000, (index) => createKey(`sess:${toDigest(index).toString("base64url")}`));
+  const { grouper, patterns } = group(keys);
+  expect(new Set(keys.map((key) => grouper.findPattern(key)))).toEqual(new Set(patterns));
 });
 
 it("adds up the keys of many small tenants", () => {

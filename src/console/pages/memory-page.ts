@@ -1,5 +1,6 @@
 import { html } from "hono/html";
 import { formatBytes } from "../../base/units.ts";
+import { shortenName } from "../../base/untrusted-names.ts";
 import { formatCount } from "../../cluster/memory-culprits.ts";
 import {
   describeCensus,
@@ -87,7 +88,7 @@ function renderLargeKeysCard({ largeKeys }: MemoryReport): Html | null {
   if (largeKeys.length === 0) return null;
   const rows = largeKeys.map(({ name, database, type, bytes, hasTtl, growthBytes }) =>
     renderTableRow(
-      html`<code>${name}</code>`,
+      html`<code>${shortenName(name)}</code>`,
       ...[formatBytes(bytes), formatGrowth(growthBytes), hasTtl ? "yes" : "no", database].map(
         createNumberCell,
       ),

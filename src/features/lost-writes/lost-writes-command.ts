@@ -9,6 +9,7 @@ import { pluralize } from "../../base/units.ts";
 import { formatDateAndSecond } from "../../base/time-format.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
+import { escapeName } from "../../base/untrusted-names.ts";
 import { getCommandName } from "../../redis/aof-format.ts";
 import {
   findRedisCommandInfo,
@@ -217,7 +218,7 @@ async function readEntryForDisplay(
       time,
       db,
       command: name.toUpperCase(),
-      keys: keys.map(String),
+      keys,
       argv,
     });
   }
@@ -311,7 +312,7 @@ function renderSavedWrites(
   const rows = commands.map(({ time, db, command, keys, argv: args }) => [
     formatLocalTime(time),
     db === 0 ? toSafeCell(command) : `${toSafeCell(command)} (db ${db})`,
-    toSafeCell(keys.join(" ") || "-"),
+    formatKeyCell(keys),
     ...(showValues ? [toSafeCell(args.slice(1).join(" "))] : []),
   ]);
   const columns = ["TIME", "COMMAND", "KEY", ...(showValues ? ["ARGUMENTS"] : [])];
@@ -414,10 +415,16 @@ function formatCommandNames(names: readonly string[]): string {
   return names.map((name) => toSafeCell(name.toUpperCase())).join(", ");
 }
 
+function formatKeyCell([first, ...others]: readonly Buffer[]): string {
+  if (first === undefined) return "-";
+  const shown = [first, ...others.slice(0, 2)].map((key) => escapeName(key)).join(" ");
+  return others.length > 2 ? `${shown} and ${others.length - 2} more` : shown;
+}
+
 function formatKeyList(keys: readonly string[]): string {
   const names = keys.slice(0, MAX_LISTED_KEYS).map((id) => {
     const { db, key } = parseKeyId(id);
-    return db === 0 ? toSafeCell(key.toString()) : `${toSafeCell(key.toString())} (db ${db})`;
+    return db === 0 ? escapeName(key) : `${escapeName(key)} (db ${db})`;
   });
   const hiddenCount = keys.length - names.length;
   return names.join(", ") + (hiddenCount > 0 ? ` and ${hiddenCount} more` : "");

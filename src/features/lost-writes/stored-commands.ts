@@ -177,7 +177,7 @@ export async function replaceLostWriteCommands(
 /** The lost-writes entry of one failover, with the commands selected for display. */
 export interface LostWritesListing {
   entry: LostWrites;
-  commands: { time: number | null; db: number; command: string; keys: string[]; argv: Buffer[] }[];
+  commands: { time: number | null; db: number; command: string; keys: Buffer[]; argv: Buffer[] }[];
 }
 
 /** Returns the output of `vedette lost-writes --json`. */
@@ -210,6 +210,7 @@ export function toLostWritesJson(
       writes: commands.map(({ argv, time, ...command }) => ({
         time: time === null ? null : toIso(time),
         ...command,
+        keys: command.keys.map(String),
         ...(includeValues && { arguments: argv.slice(1).map(String) }),
         ...(includeValues &&
           !argv.every((arg) => isUtf8(arg)) && {

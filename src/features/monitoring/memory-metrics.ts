@@ -4,6 +4,7 @@ import {
   forecastMsUntilFull,
   getMasterMemory,
   isNearlyFull,
+  mayNameMissingKeys,
   splitMemory,
 } from "../../cluster/memory-usage.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
@@ -53,9 +54,10 @@ export class MemoryMetrics {
     const census = snapshot.keyCensus ?? null;
     if (census !== null)
       this.censusTime.set({ complete: String(census.stopReason === null) }, census.time / 1000);
-    for (const { database, type, pattern, bytes } of census?.groups.slice(0, MAX_GROUPS) ?? [])
-      this.groups.set({ database, type, pattern }, bytes);
     const memory = getMasterMemory(snapshot);
+    if (census !== null && (memory === null || !mayNameMissingKeys(memory, census)))
+      for (const { database, type, pattern, bytes } of census.groups.slice(0, MAX_GROUPS))
+        this.groups.set({ database, type, pattern }, bytes);
     if (memory === null) return;
     for (const [part, bytes] of Object.entries(splitMemory(memory, census))) this.parts.set({ part }, bytes);
     const msUntilFull = forecastMsUntilFull(snapshot);

@@ -1,67 +1,29 @@
-import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { isCommandPart, renderRemedyPart } from "../../../src/base/remedy.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import type { Finding } from "../../../src/cluster/finding.ts";
 import { getMasterMemory } from "../../../src/cluster/memory-usage.ts";
 import type { AlertName } from "../../../src/config/settings/alert-defaults.ts";
 import { getConnectTarget } from "../../../src/config/topology.ts";
-import { requireNode, withNodeConnection } from "../../../src/engine/context.ts";
-import { fetchClusterAlerts } from "../../../src/features/monitoring/prometheus-api.ts";
+import { requireNode } from "../../../src/engine/context.ts";
+import { InMemoryMetrics } from "../../../src/features/monitoring/metric-graphs.ts";
+import { fetchClusterAlerts, requirePrometheus } from "../../../src/features/monitoring/prometheus-api.ts";
 import { takeCensus } from "../../../src/features/resource-usage/memory/take-census.ts";
-import type { toTopJson } from "../../../src/features/resource-usage/top-report.ts";
 import { connect, type RedisCommand } from "../../../src/redis/connection.ts";
 import { KEY_CENSUS_RECORD } from "../../../src/state/memory-records.ts";
 import { runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster } from "../../support/live-cluster.ts";
+import { MASTER, readTop, runFirstCommand, runShell, write } from "../../support/memory-trials.ts";
 import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
-const MASTER = "redis-master";
 const REPLICA = "redis-slave-1";
 const SECRET = "9f8e7d6c5b4a";
 const MIB = 2 ** 20;
 const LONG = { timeout: 240_000 };
-
-/** Sends the commands in pipelines. Returns false as soon as the master refuses one. */
-function write(cluster: LiveCluster, count: number, create: (index: number) => RedisCommand, database = 0) {
-  return withNodeConnection(
-    cluster.ctx,
-    MASTER,
-    async (redis) => {
-      await redis.call("SELECT", database);
-      for (let start = 0; start < count; start += 500) {
-        const batch = Array.from({ length: Math.min(500, count - start) }, (_, index) =>
-          create(start + index),
-        );
-        if ((await redis.callPipelined(batch)).some((reply) => reply instanceof Error)) return false;
-      }
-      return true;
-    },
-    30_000,
-  );
-}
-
-async function readTop(cluster: LiveCluster, ...args: string[]) {
-  const { code, out, err } = await runVedetteInProcess(cluster.dir, "top", "--json", ...args);
-  expect(code, err).toBe(0);
-  return (JSON.parse(out) as ReturnType<typeof toTopJson>).memory;
-}
-
-/** Runs shell commands in which `vedette` is the built CLI. */
-function runShell(cluster: LiveCluster, script: string): string {
-  const prelude = `vedette() { "${process.execPath}" "${resolve("dist/vedette.js")}" "$@"; }`;
-  return execFileSync("sh", ["-ec", `${prelude}\n${script}`], {
-    cwd: cluster.dir,
-    encoding: "utf8",
-    stdio: ["ignore", "pipe", "pipe"],
-    maxBuffer: 64 * MIB,
-  });
-}
 
 describe("a store with a supervisor and monitoring", () => {
   const getCluster = useSharedCluster(async () => {
@@ -110,9 +72,6 @@ describe("a store with a supervisor and monitoring", () => {
     await readTop(cluster, "--census");
   }
 
-  const runFirstCommand = ({ remedy }: Finding) =>
-    runShell(getCluster(), renderRemedyPart(remedy.filter(isCommandPart)[0]!).text);
-
   it("names one list among many small keys, with a cure that works at maxmemory", LONG, async () => {
     const cluster = getCluster();
     const value = "v".repeat(200);
@@ -132,7 +91,7 @@ describe("a store with a supervisor and monitoring", () => {
     expect((await runVedetteInProcess(cluster.dir, "status")).out).toMatch(
       /^largest keys: \S+ in db \d, \d/m,
     );
-    runFirstCommand(finding);
+    runFirstCommand(cluster, finding);
     await cluster.waitFor("the memory to be freed", ({ nodes }) => nodes[0]!.memoryBytes! < 40 * MIB);
     expect(Number(await cluster.call(MASTER, "DBSIZE"))).toBe(70_001);
   });
@@ -146,7 +105,7 @@ describe("a store with a supervisor and monitoring", () => {
       "MEMORY_HIGH",
       /; `cart:\*:items` \([\d,]+ hash keys in db 0, no TTL\) grew by [^`]*$/,
     );
-    expect(runFirstCommand(finding)).toContain("cart:17:items\n");
+    expect(runFirstCommand(cluster, finding)).toContain('"cart:17:items"\n');
     const runbook = readFileSync("docs/runbooks/memory-full.md", "utf8");
     runShell(cluster, /```sh\n([^`]*keys\.txt[^`]*)```/.exec(runbook)![1]!);
     expect(((await cluster.call(MASTER, "KEYS", "*")) as string[]).toSorted()).toEqual([
@@ -201,12 +160,45 @@ describe("a store with a supervisor and monitoring", () => {
     await waitForFinding("MEMORY_HIGH", /the buffers of client exporter-\* \(user \w+, from 127\.0\.0\.1\)/);
   });
 
+  it("keeps a census out of the hit rate and the command rate", LONG, async () => {
+    const cluster = getCluster();
+    await startWith(() => write(cluster, 30_000, (index) => ["HSET", `user:${index}`, "name", "x"]));
+    const inMemory = new InMemoryMetrics(cluster.ctx, () => cluster.observe());
+    const api = await requirePrometheus(cluster.ctx);
+    const query = async (expr: string) => (await api.query(expr))[0]?.value ?? NaN;
+    const onReplica = `{instance="${REPLICA}"}`;
+    const readHits = async () =>
+      Number(/keyspace_hits:(\d+)/.exec(String(await cluster.call(REPLICA, "INFO", "stats")))![1]);
+    const waitForScrape = async () => {
+      const hits = await readHits();
+      const isScraped = async () => (await query(`redis_keyspace_hits_total${onReplica} offset 2s`)) >= hits;
+      await waitFor("the hits to be scraped and recorded", isScraped, { timeoutMs: 30_000 });
+      return query(`redis:client_keyspace_hits:total${onReplica}`);
+    };
+    const hitsBefore = await waitForScrape();
+    await inMemory.add(await cluster.observe());
+    for (let index = 0; index < 100; index++)
+      await cluster.call(REPLICA, "EXISTS", index % 2 ? "ready" : "none");
+    await readTop(cluster, "--census");
+    await inMemory.add(await cluster.observe());
+    const readChart = (title: string) =>
+      inMemory
+        .getGraphs()
+        .find((graph) => graph.title === title)!
+        .series.find(({ name }) => name === REPLICA)!
+        .points.at(-1)![1];
+    expect(readChart("Hit rate")).toBeCloseTo(0.5);
+    expect(readChart("Client commands per node")).toBeLessThan(1_000);
+    expect((await waitForScrape()) - hitsBefore).toBe(50);
+    expect(await query(`max_over_time(redis:client_commands:rate1m${onReplica}[20s])`)).toBeLessThan(1_000);
+  });
+
   it("shows a secret name only in top, and escapes it", LONG, async () => {
     const cluster = getCluster();
     const name = `export:${SECRET}\u001b[2J${"x".repeat(100_000)}`;
     await startWith(() => cluster.call(MASTER, "SETRANGE", name, String(39 * MIB), "x"));
     const { out } = await runVedetteInProcess(cluster.dir, "top");
-    expect(out).toMatch(new RegExp(String.raw`^export:${SECRET}\\x1b\[2Jx{1,100}\.\.\. `, "m"));
+    expect(out).toMatch(new RegExp(String.raw`^export:${SECRET}\\x1b\[2Jx{1,250}\.\.\.x{250}$`, "m"));
     const metricsUrl = `http://127.0.0.1:${cluster.topology.monitoring!.supervisorPort}/metrics`;
     const metrics = await waitFor(
       "the group's metric",
@@ -259,6 +251,24 @@ describe("a census", () => {
     const { census, censusAdvice } = await readTop(cluster);
     expect(census).toMatchObject({ stopReason: "the node was promoted" });
     expect(censusAdvice?.action).toContain("--census");
+  });
+
+  it("is outdated after a full restore of as much data, but not after a switchover", async () => {
+    const cluster = await createCluster(1, false);
+    await cluster.writeReplicated("ready", "1");
+    expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
+    await write(cluster, 5_000, (index) => ["RENAME", `user:${index}`, `cart:${index}`]);
+    await cluster.writeReplicated("ready", "2");
+    await readTop(cluster, "--census");
+    expect((await runVedetteInProcess(cluster.dir, "switchover", "--yes")).code).toBe(0);
+    expect((await readTop(cluster)).census).toMatchObject({ isOutdated: false });
+    const restore = await runVedetteAsync(cluster.dir, "restore", "latest", "--yes");
+    expect(restore.code, restore.err).toBe(0);
+    const { census, censusAdvice, master } = await readTop(cluster);
+    expect(census).toMatchObject({ isOutdated: true });
+    expect(censusAdvice?.action).toContain("--census");
+    expect(Math.min(...Object.values(master!.parts))).toBeGreaterThanOrEqual(0);
+    expect((await runVedetteInProcess(cluster.dir, "status")).out).toContain("outdated key census");
   });
 
   it("runs on the master only if the user names it", async () => {

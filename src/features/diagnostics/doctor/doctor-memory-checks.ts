@@ -1,10 +1,12 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
+import { shortenName } from "../../../base/untrusted-names.ts";
 import { getEvictionPolicy } from "../../../cluster/checks/memory-checks.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { canEvictKeys, formatMemorySettings } from "../../../cluster/eviction.ts";
 import { isCacheByDesign } from "../../../config/topology.ts";
 import { MAX_LARGE_KEYS } from "../../../cluster/key-census.ts";
-import { describeMemoryCause, getMemoryCure } from "../../../cluster/memory-culprits.ts";
+import { describeMemoryCause } from "../../../cluster/memory-culprits.ts";
+import { getMemoryCure } from "../../../cluster/memory-cure.ts";
 import { checkEachHost } from "./doctor-multi-host-checks.ts";
 import { isRecent } from "./relative-time.ts";
 import {
@@ -147,7 +149,7 @@ function checkKeyEviction({ topology, snapshot, nodes, view }: DoctorContext): D
       const cause = describeMemoryCause(snapshot);
       return createDoctorFinding("KEYS_EVICTED", evictsAnyKey ? "info" : "warning", id, {
         message: `${id} is evicting ${Math.ceil(rates?.evicted ?? 0)} keys per second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${cause === null ? "" : `; ${cause}`}`,
-        action: advise`${getMemoryCure(snapshot)}; if keys must never be evicted, set ${setting("profile", "store")}`,
+        action: advise`${getMemoryCure(topology, snapshot)}; if keys must never be evicted, set ${setting("profile", "store")}`,
         evidence: { evictedPerSecond: Math.ceil(rates?.evicted ?? 0), policy },
       });
     });
@@ -159,7 +161,7 @@ function checkBigKeys({ diagnostics }: DoctorContext): DoctorFinding | null {
   if (biggest === undefined) return null;
   const count = `${bigKeys.length === MAX_LARGE_KEYS ? "at least " : ""}${pluralize(bigKeys.length, "key")}`;
   return createDoctorFinding("BIG_KEYS", "info", null, {
-    message: `the last key census found ${count} larger than ${formatBytes(BIG_KEY_BYTES)}; the largest is the ${biggest.type} "${biggest.name}" in db ${biggest.database} (${formatBytes(biggest.bytes)})`,
+    message: `the last key census found ${count} larger than ${formatBytes(BIG_KEY_BYTES)}; the largest is the ${biggest.type} "${shortenName(biggest.name)}" in db ${biggest.database} (${formatBytes(biggest.bytes)})`,
     action: advise`list them with ${vedette`top`}; split big keys into several smaller keys, and use UNLINK to delete them`,
     evidence: { bigKeys: bigKeys.length, biggestBytes: biggest.bytes },
   });

@@ -9,6 +9,7 @@ import type { Finding } from "../../../cluster/finding.ts";
 import { formatProgressPercent } from "../../../cluster/node-progress.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { formatHostSuffix, isHiddenNode, listAllNodes, type Topology } from "../../../config/topology.ts";
+import { getMasterMemory, isCensusOutdated } from "../../../cluster/memory-usage.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { renderAuxServiceLines } from "../../../terminal/render-aux-services.ts";
 import { renderFindingLines } from "../../../terminal/render-findings.ts";
@@ -273,11 +274,14 @@ function renderHostLines(topology: Topology, snapshot: Snapshot, colors: Colors)
 }
 
 /** Renders the largest group of the last key census, unless that census found no keys. */
-function renderMemoryLine({ keyCensus: census, observedAt }: Snapshot): string[] {
+function renderMemoryLine(snapshot: Snapshot): string[] {
+  const { keyCensus: census, observedAt } = snapshot;
   const [largest] = census?.groups ?? [];
   if (census == null || largest === undefined) return [];
   const { pattern, database, bytes } = largest;
-  const kind = census.stopReason === null ? "" : "incomplete ";
+  const memory = getMasterMemory(snapshot);
+  const isOutdated = memory !== null && isCensusOutdated(memory, census);
+  const kind = census.stopReason !== null ? "incomplete " : isOutdated ? "outdated " : "";
   const age = formatAge(observedAt - census.time);
   return [`largest keys: ${pattern} in db ${database}, ${formatBytes(bytes)} (${kind}key census ${age} ago)`];
 }

@@ -46,7 +46,7 @@ export function extendStreaks({ busy, latency }: OverloadStreaks, report: Activi
 
 /**
  * Returns the reasons to record a report.
- * @param memory the memory of the clients' buffers, and `maxmemory` (0 for no limit)
+ * @param memory the memory of the clients' buffers, subscriptions and the like, and `maxmemory` (0 for no limit)
  */
 export function listConditions(
   streaks: OverloadStreaks,

@@ -7,6 +7,7 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
 import { ConnectionPool } from "../../../redis/connection-pool.ts";
+import { estimateClientTables } from "../../../redis/memory-overhead.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { MASTER_ACTIVITY_RECORD } from "../../../state/state-records.ts";
@@ -78,8 +79,9 @@ export class MasterActivityTask implements SupervisorTask {
     this.streaks = report === null ? NO_STREAKS : extendStreaks(this.streaks, report);
     if (report === null) return;
     this.probeMs = canDelayClients(report) ? PROBE_MS : 0;
+    const tables = Object.values(estimateClientTables((name) => meter.getMetric(name)));
     const conditions = listConditions(this.streaks, report, {
-      bufferBytes: meter.getMetric("mem_clients_normal"),
+      bufferBytes: tables.reduce((sum, bytes) => sum + bytes, meter.getMetric("mem_clients_normal")),
       maxBytes: meter.getMetric("maxmemory"),
     });
     // A normal sample does not describe the overload that it may be ending.

@@ -28,6 +28,8 @@ function count(
     overhead: NO_OVERHEAD,
     keys: 1_001,
     evictedKeys: 0,
+    replId: "a",
+    replId2: null,
   };
   return summarizeCensus({ time, durationMs: 1, node: "r", memory, isGrowing, scan }, history);
 }

@@ -1,6 +1,9 @@
 import { DAY_MS, HOUR_MS } from "../../../base/units.ts";
+import { shortenName } from "../../../base/untrusted-names.ts";
 import {
+  CLIENT_MADE_PARTS,
   getDataBytes,
+  getGroupId,
   MAX_LARGE_KEYS,
   type KeyCensusSummary,
   type KeyGroup,
@@ -18,10 +21,7 @@ const MAX_GROUPS = 20;
 const GROWTH_SHARES = { major: 0.2, minor: 0.05 };
 const SIMILAR_RATE_FACTOR = 3;
 
-/** Identifies a group in `PastKeyCensus.groups`. */
-export const getGroupId = ({ database, type, pattern }: KeyGroup | LargeKey): string =>
-  `${database} ${type} ${pattern}`;
-const getKeyId = ({ database, name }: LargeKey) => `${database} ${name}`;
+const getKeyId = ({ database, name }: LargeKey) => `${database} ${shortenName(name)}`;
 
 /** One run of the census, with the master's memory at its start. */
 export interface KeyCensusRun extends Pick<KeyCensusSummary, "time" | "durationMs" | "node"> {
@@ -44,6 +44,7 @@ export function correctOverestimate(scan: KeyScanResult): KeyScanResult {
     ...group,
     bytes: group.bytes - excess,
     bytesWithoutTtl: group.bytesWithoutTtl - (key.hasTtl ? 0 : excess),
+    bytesWithFieldTtl: Math.min(group.bytesWithFieldTtl, group.bytes - excess),
     largestKeyBytes: key.bytes - excess,
   });
   return {
@@ -85,6 +86,7 @@ export function summarizeCensus(
       stopReason,
       dataBytes: getDataBytes(usedBytes, overhead),
       overhead,
+      replId: memory.replId,
       evictedKeys: memory.evictedKeys,
       groups: groups.map((group) => ({
         ...group,
@@ -126,8 +128,7 @@ function selectBaseline(
   const hasGrownSince = (past: PastKeyCensus, share: number) =>
     [
       ...groups.map((group) => measureGrowth(group, past, groups) ?? 0),
-      overhead.clients - past.overhead.clients,
-      overhead.scripts - past.overhead.scripts,
+      ...CLIENT_MADE_PARTS.map((part) => overhead[part] - past.overhead[part]),
       unexplainedBytes - past.unexplainedBytes,
     ].some((bytes) => bytes >= share * usedBytes);
   const recent = history.findLast((past) => isGrowing && hasGrownSince(past, STEADY_GROWTH_SHARE));

@@ -31,6 +31,7 @@ describe("isCensusDue", () => {
     ["after a large deletion", after(20, 100, -30), true],
     ["right after the last census", after(5, 100, 30), false],
     ["sooner than the last census took", after(20, 100, 30, { durationMs: 60_000 }), false],
+    ["after a restore of the same size", after(20, 100, 0, { replId: "before the restore" }), true],
     ["after many evictions", after(20, 250, 0, { evictedKeys: 500 }), true],
     ["after many new keys of little size", after(20, 100, 0, { keys: 500_000 }), true],
     [

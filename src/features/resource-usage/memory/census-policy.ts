@@ -5,6 +5,7 @@ import {
   forecastMsUntilFull,
   getMasterMemory,
   hasDataChanged,
+  hasHistoryChanged,
   haveKeysChanged,
   STEADY_GROWTH_SHARE,
 } from "../../../cluster/memory-usage.ts";
@@ -32,7 +33,7 @@ export function isCensusDue(topology: Topology, snapshot: Snapshot, attempt: Cen
     getAgeMs(last) < Math.max(last.stopReason === null ? MIN_PAUSE_MS : RETRY_MS, last.durationMs);
   if (isPausing(attempt) || isPausing(census)) return false;
   if (census === null || census.stopReason !== null || hasDataChanged(memory, census)) return true;
-  if (getAgeMs(census) >= keyCensusMs) return true;
+  if (getAgeMs(census) >= keyCensusMs || hasHistoryChanged(memory, census)) return true;
   if (isCacheByDesign(topology)) return false;
   const isGrowing = forecastMsUntilFull(snapshot) !== null;
   if (isGrowing && hasDataChanged(memory, census, 1.5 * STEADY_GROWTH_SHARE)) return true;

@@ -2,17 +2,12 @@ import { advise, setting, toSuggestedAction, vedette, type SuggestedAction } fro
 import { formatBytes, HOUR_MS } from "../../../base/units.ts";
 import { adaptRemedy } from "../../../cluster/adapt-remedy.ts";
 import type { KeyCensusSummary, KeyGroup, LargeKey, WithGrowth } from "../../../cluster/key-census.ts";
-import {
-  describeMemoryCause,
-  formatCount,
-  formatRoughly,
-  getMemoryCure,
-} from "../../../cluster/memory-culprits.ts";
+import { describeMemoryCause, formatCount, formatRoughly } from "../../../cluster/memory-culprits.ts";
+import { getMemoryCure } from "../../../cluster/memory-cure.ts";
 import {
   forecastMsUntilFull,
   getMasterMemory,
-  hasDataChanged,
-  haveKeysChanged,
+  isCensusOutdated,
   isNearlyFull,
   MEMORY_PART_LABELS,
   splitMemory,
@@ -40,7 +35,7 @@ export interface MemoryReport {
   cure: SuggestedAction | null;
   census:
     | (Pick<KeyCensusSummary, "time" | "durationMs" | "node" | "keys" | "stopReason"> & {
-        /** True if the census is old, or the size of the data has changed since. */
+        /** True if the census is old, or the data has changed or been replaced since. */
         isOutdated: boolean;
         /** The time of the census from which growth is measured. */
         baselineTime: number | null;
@@ -65,7 +60,7 @@ export function buildMemoryReport(
   const isOutdated =
     census !== null &&
     (Math.abs(snapshot.observedAt - census.time) > 2 * (topology.supervisor.keyCensusMs ?? HOUR_MS) ||
-      (memory !== null && (hasDataChanged(memory, census) || haveKeysChanged(memory, census))));
+      (memory !== null && isCensusOutdated(memory, census)));
   const isCurrent = census?.stopReason === null && !isOutdated;
   return {
     master: memory && {
@@ -78,7 +73,7 @@ export function buildMemoryReport(
     },
     cure:
       needsCure && !isCacheByDesign(topology)
-        ? toSuggestedAction(adaptRemedy(topology, getMemoryCure(snapshot)))
+        ? toSuggestedAction(adaptRemedy(topology, getMemoryCure(topology, snapshot)))
         : null,
     census: census && {
       time: census.time,
@@ -106,7 +101,11 @@ function getCensusAdvice({ supervisor }: Topology, snapshot: Snapshot) {
 }
 
 /** Describes the master's usage, such as `redis-1 uses 3.6 GiB of 4 GiB (90%), and will be full in 40 minutes`. */
-export function describeMemoryUsage({ master }: MemoryReport): string {
+export function describeMemoryUsage({
+  master,
+}: {
+  master: Omit<NonNullable<MemoryReport["master"]>, "parts" | "cause"> | null;
+}): string {
   if (master === null) return "the master's memory is unknown, because it is down or accepts no connection";
   const { node, usedBytes, maxBytes, secondsUntilFull } = master;
   const limit =

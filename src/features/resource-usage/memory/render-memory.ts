@@ -1,9 +1,10 @@
 import { formatAdvice } from "../../../base/program-name.ts";
 import type { SuggestedAction } from "../../../base/remedy.ts";
 import { formatBytes } from "../../../base/units.ts";
+import { shortenName } from "../../../base/untrusted-names.ts";
 import { formatCount } from "../../../cluster/memory-culprits.ts";
 import type { Colors } from "../../../terminal/colors.ts";
-import { alignRight, renderTable, wrapText } from "../../../terminal/table.ts";
+import { alignRight, renderTable, wrapText, type Column } from "../../../terminal/table.ts";
 import {
   describeCensus,
   describeMemoryUsage,
@@ -12,6 +13,8 @@ import {
   listMemoryParts,
   type MemoryReport,
 } from "./memory-report.ts";
+
+const MAX_NAME_COLUMN_WIDTH = 50;
 
 /** Renders the memory section of `vedette top` as lines. Text is wrapped at `width` columns. */
 export function renderMemoryReport(
@@ -54,20 +57,36 @@ function renderGroups({ groups }: MemoryReport): string[] {
     formatGrowth(growthBytes),
   ]);
   const numbers = ["COUNT", "SIZE", "NO TTL", "GROWTH"].map(alignRight);
-  return renderTable(["KEY PATTERN", alignRight("DB"), "TYPE", ...numbers], rows);
+  return renderNamedRows(["KEY PATTERN", alignRight("DB"), "TYPE", ...numbers], rows);
 }
 
 function renderLargeKeys({ largeKeys }: MemoryReport): string[] {
   const rows = largeKeys.map(({ name, database, type, bytes, hasTtl, growthBytes }) => [
-    name,
+    shortenName(name),
     String(database),
     type,
     formatBytes(bytes),
     hasTtl ? "yes" : "no",
     formatGrowth(growthBytes),
   ]);
-  return renderTable(
+  return renderNamedRows(
     ["LARGEST KEY", alignRight("DB"), "TYPE", alignRight("SIZE"), "TTL", alignRight("GROWTH")],
     rows,
   );
+}
+
+/** Renders a table whose first column is a name. A long name gets a line of its own, so that it stays complete. */
+function renderNamedRows(
+  headers: readonly (string | Column)[],
+  rows: readonly (readonly string[])[],
+): string[] {
+  const isLong = (name = "") => name.length > MAX_NAME_COLUMN_WIDTH;
+  const [header = "", ...lines] = renderTable(
+    headers,
+    rows.map((row) => (isLong(row[0]) ? row.with(0, "") : row)),
+  );
+  return [
+    header,
+    ...lines.flatMap((line, index) => [...(rows[index]?.slice(0, 1).filter(isLong) ?? []), line]),
+  ];
 }

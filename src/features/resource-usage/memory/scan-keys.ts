@@ -1,40 +1,22 @@
 import { describeError } from "../../../base/errors.ts";
-import { escapeName } from "../../../base/untrusted-names.ts";
+import { escapeKeyName } from "../../../base/untrusted-names.ts";
 import { getDataBytes, MAX_LARGE_KEYS, type KeyGroup, type LargeKey } from "../../../cluster/key-census.ts";
-import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
-import { getKeyspaceInfo, getMemoryInfo, getMemoryOverheadInfo } from "../../../redis/info.ts";
+import { KeyGrouper } from "../../../cluster/key-groups/key-grouper.ts";
+import { queryInfo, type RedisCommand, type RedisConnection } from "../../../redis/connection.ts";
+import { getKeyspaceInfo, getMemoryInfo, hasExpiringFields, type ParsedInfo } from "../../../redis/info.ts";
+import { getMemoryOverheadInfo } from "../../../redis/memory-overhead.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { KeyGrouper, type MeasuredKey } from "../../../cluster/key-groups/key-grouper.ts";
+import { JobSampler } from "./job-sampler.ts";
+import {
+  buildMeasureCommand,
+  FIRST_KEY_COUNT,
+  LARGE_KEY_BYTES,
+  parseKeyRecords,
+  selectNextKeyCount,
+  type ScannedKey,
+} from "./measure-keys.ts";
 
-/** One call blocks the node for about 1 ms. */
-const KEYS_PER_CALL = 250;
 const CALL_TIMEOUT_MS = 30_000;
-/** Smaller keys are not listed by name. They are never the cause, and their names may be secret. */
-const LARGE_KEY_BYTES = 256 * 1024;
-
-/**
- * Measures the keys of one `SCAN` step, and returns the next cursor and one string with a record for each key. That is
- * several times faster than a reply for each command. None of the commands changes a key's idle time or LFU counter.
- *
- * `MEMORY USAGE` estimates a collection from 5 elements, so a large one is measured again with more, as far as
- * that keeps the call short.
- */
-const MEASURE_KEYS_SCRIPT = `
-local reply, records = redis.call('SCAN', ARGV[1], 'COUNT', ARGV[2]), {}
-local large = 0
-for _, key in ipairs(reply[2]) do
-  local bytes = redis.call('MEMORY', 'USAGE', key)
-  if bytes then
-    if bytes >= ${LARGE_KEY_BYTES} then
-      large = large + 1
-      bytes = redis.call('MEMORY', 'USAGE', key, 'SAMPLES', large <= 3 and '5000' or '100')
-    end
-    local name = #key > 255 and string.sub(key, 1, 255) or key
-    local hasTtl = redis.call('PTTL', key) == -1 and 0 or 1
-    records[#records + 1] = struct.pack('<dBsBc0', bytes, hasTtl, redis.call('TYPE', key).ok, #name, name)
-  end
-end
-return {reply[1], table.concat(records)}`;
 
 export interface KeyScanOptions {
   /** Unless this is true, the scan stops as soon as the node is not a connected replica. */
@@ -68,61 +50,71 @@ export interface KeyScanResult {
 export async function scanKeys(redis: RedisConnection, options: KeyScanOptions): Promise<KeyScanResult> {
   const grouper = new KeyGrouper();
   const totals = { keys: 0, keyBytes: 0, totalKeys: 0 };
-  let largest: MeasuredKey[] = [];
-  const addKey = (key: MeasuredKey) => {
+  let largest: (ScannedKey & { escapedName: string })[] = [];
+  const addKey = (key: ScannedKey, records: Buffer) => {
     grouper.add(key);
     totals.keys++;
     totals.keyBytes += key.bytes;
-    if (key.bytes < LARGE_KEY_BYTES) return;
-    largest = [...largest, key].sort((one, other) => other.bytes - one.bytes).slice(0, MAX_LARGE_KEYS);
+    if (key.bytes < LARGE_KEY_BYTES || key.bytes <= (largest[MAX_LARGE_KEYS - 1]?.bytes ?? 0)) return;
+    const escapedName = escapeKeyName(records.subarray(key.nameStart, key.nameEnd));
+    largest = [...largest, { ...key, escapedName }]
+      .sort((one, other) => other.bytes - one.bytes)
+      .slice(0, MAX_LARGE_KEYS);
   };
   let dataBytes = 0;
-  const measureData = async () => {
-    const info = await queryInfo(redis, "memory");
-    dataBytes = Math.max(
-      dataBytes,
-      getDataBytes(getMemoryInfo(info).usedBytes ?? 0, getMemoryOverheadInfo(info)),
-    );
-  };
+  let jobs = new JobSampler(0);
   const scanDatabases = async (): Promise<string | null> => {
-    await measureData();
-    const keyCounts = Object.entries(getKeyspaceInfo(await queryInfo(redis, "keyspace")));
-    totals.totalKeys = keyCounts.reduce((sum, [, count]) => sum + count, 0);
-    for (const database of keyCounts.map(([name]) => Number(name.slice("db".length)))) {
+    const info = await queryInfo(redis);
+    dataBytes = measureData(info);
+    jobs = new JobSampler(dataBytes);
+    const keyCounts = getKeyspaceInfo(info);
+    totals.totalKeys = Object.values(keyCounts).reduce((sum, count) => sum + count, 0);
+    // Reading a hash's fields must not change its idle time. Redis 7.0 lacks the command, so its error is ignored.
+    await redis.callPipelined([["CLIENT", "NO-TOUCH", "ON"]]);
+    for (const name of Object.keys(keyCounts)) {
+      const database = Number(name.slice("db".length));
       await redis.call("SELECT", database);
-      let cursor = "0";
+      let [cursor, count] = ["0", FIRST_KEY_COUNT];
       do {
         const startedAt = performance.now();
-        const step = await readStep(redis, cursor);
-        parseRecords(step.records, database, addKey);
-        cursor = step.cursor;
+        const step = await readStep(redis, buildMeasureCommand(cursor, count, hasExpiringFields(info, name)));
+        const keys = parseKeyRecords(step.records, database);
+        for (const key of keys) addKey(key, step.records);
+        await jobs.sample(redis, keys, step.records);
+        [cursor, count] = [step.cursor, selectNextKeyCount(count, keys)];
         const stopReason =
           (options.mayRunOnMaster ? null : step.roleProblem) ??
           (await options.onStep({ ...totals, stepMs: performance.now() - startedAt }));
         if (stopReason !== null) return stopReason;
       } while (cursor !== "0");
     }
-    await measureData();
+    dataBytes = Math.max(dataBytes, measureData(await queryInfo(redis)));
     return null;
   };
   const stopReason = await scanDatabases().catch((error: unknown) => {
     if (error instanceof RedisError) return describeError(error);
     throw error;
   });
-  const groups = grouper.listGroups();
-  const largeKeys = largest.map((key) => ({
-    ...key,
-    name: escapeName(Buffer.from(key.name, "latin1")),
-    pattern: grouper.findPattern(key),
-  }));
+  const groups = jobs.annotate(grouper.listGroups(), grouper);
+  const largeKeys = largest.map((key): LargeKey => {
+    const { database, type, bytes, bytesWithoutTtl, escapedName: name } = key;
+    return {
+      database,
+      name,
+      pattern: grouper.findPattern(key),
+      type,
+      bytes,
+      hasTtl: bytesWithoutTtl < bytes / 2,
+    };
+  });
   return { keys: totals.keys, keyBytes: totals.keyBytes, dataBytes, stopReason, groups, largeKeys };
 }
 
-async function readStep(redis: RedisConnection, cursor: string) {
-  const replies = await redis.callPipelinedBinary(
-    [["EVAL_RO", MEASURE_KEYS_SCRIPT, 0, cursor, KEYS_PER_CALL], ["ROLE"]],
-    CALL_TIMEOUT_MS,
-  );
+const measureData = (info: ParsedInfo): number =>
+  getDataBytes(getMemoryInfo(info).usedBytes ?? 0, getMemoryOverheadInfo(info));
+
+async function readStep(redis: RedisConnection, command: RedisCommand) {
+  const replies = await redis.callPipelinedBinary([command, ["ROLE"]], CALL_TIMEOUT_MS);
   const [[nextCursor, records] = [], [role, , , link] = []] = replies.map((reply): unknown[] => {
     if (Array.isArray(reply)) return reply;
     throw reply;
@@ -135,19 +127,4 @@ async function readStep(redis: RedisConnection, cursor: string) {
         ? null
         : "the replica lost its master";
   return { cursor: String(nextCursor), records, roleProblem };
-}
-
-function parseRecords(records: Buffer, database: number, onKey: (key: MeasuredKey) => void): void {
-  for (let offset = 0; offset < records.length;) {
-    const typeEnd = records.indexOf(0, offset + 9);
-    const nameEnd = typeEnd + 2 + records.readUInt8(typeEnd + 1);
-    onKey({
-      database,
-      bytes: records.readDoubleLE(offset),
-      hasTtl: records[offset + 8] === 1,
-      type: records.toString("latin1", offset + 9, typeEnd),
-      name: records.toString("latin1", typeEnd + 2, nameEnd),
-    });
-    offset = nameEnd;
-  }
 }

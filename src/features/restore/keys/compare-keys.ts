@@ -1,6 +1,7 @@
 import { createRefusalError, UsageError } from "../../../base/errors.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../../base/remedy.ts";
 import { pluralize } from "../../../base/units.ts";
+import { escapeKeyName } from "../../../base/untrusted-names.ts";
 import type { RedisCommand, RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { sumKeyCounts } from "../../backup/backup-manifest.ts";
@@ -10,7 +11,6 @@ import {
   BATCH_KEYS,
   describeMasterKeys,
   describeSourceKeys,
-  formatKeyName,
   groupBySize,
   MAX_KEY_BYTES,
   readMasterMemory,
@@ -237,7 +237,7 @@ async function recordStates(
     (comparison.databases[`db${db}`] ??= createEmptyCounts())[state] += 1;
     if (state === "equal") continue;
     if (comparison[state] <= EXAMPLES_PER_STATE)
-      comparison.examples.push({ db, key: formatKeyName(name), state });
+      comparison.examples.push({ db, key: escapeKeyName(name), state });
     if (state !== "missing" && !overwrite) continue;
     prefixes.add(db, name);
     comparison.bytes += memoryBytes;

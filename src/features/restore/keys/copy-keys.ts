@@ -1,6 +1,7 @@
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { formatBytes } from "../../../base/units.ts";
+import { escapeKeyName } from "../../../base/untrusted-names.ts";
 import { queryInfo, type RedisCommand, type RedisConnection } from "../../../redis/connection.ts";
 import { getReplicationInfo } from "../../../redis/info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
@@ -11,7 +12,6 @@ import {
   BATCH_KEYS,
   describeSourceKeys,
   dumpSourceKeys,
-  formatKeyName,
   groupBySize,
   MAX_KEY_BYTES,
   readMasterMemory,
@@ -207,5 +207,5 @@ function countKeys(
 function recordFailure({ outcome, db }: BatchTarget, name: Buffer, reason: string): void {
   countKeys(outcome, "failed");
   if (outcome.failures.length < MAX_LISTED_FAILURES)
-    outcome.failures.push({ db, key: formatKeyName(name), reason });
+    outcome.failures.push({ db, key: escapeKeyName(name), reason });
 }

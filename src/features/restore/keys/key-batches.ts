@@ -120,13 +120,3 @@ export async function readMasterMemory(master: RedisConnection): Promise<MasterM
     throw new VedetteError(`INFO ${master.host}:${master.port}: the reply lacks used_memory or maxmemory`);
   return { usedBytes: usedBytes - (uncountedBytes ?? 0), maxBytes };
 }
-
-const MAX_SHOWN_NAME_BYTES = 200;
-
-/** Formats a key's name for a terminal or JSON. Bytes other than printable ASCII become `\xNN`, as in redis-cli. */
-export function formatKeyName(name: Buffer): string {
-  const text = name
-    .toString("latin1", 0, MAX_SHOWN_NAME_BYTES)
-    .replaceAll(/[^ -[\]-~]/g, (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`);
-  return name.length > MAX_SHOWN_NAME_BYTES ? `${text}...` : text;
-}

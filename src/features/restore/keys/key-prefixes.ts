@@ -1,45 +1,37 @@
-import { formatKeyName } from "./key-batches.ts";
+import { KeyGrouper } from "../../../cluster/key-groups/key-grouper.ts";
 
-/** The number of keys in one database that share a prefix. */
+/** The number of keys in one database whose names have the same fixed parts. */
 export interface PrefixCount {
   db: number;
-  /** The name up to its first colon, such as `session:*`. Null for the keys without a colon, and for the smallest groups. */
+  /** A pattern such as `cart:*:items`. Null for the names without a fixed part, and for the smallest groups. */
   prefix: string | null;
   keys: number;
 }
 
-/** These limits apply to each database. Names that start with an ID would otherwise give one group for each key. */
-const MAX_COUNTED_PREFIXES = 10_000;
+/** This limit applies to each database. */
 const MAX_LISTED_PREFIXES = 20;
 
-/** Counts keys by database and prefix. */
+/** Counts keys in the groups that a key census would show, apart from their type. */
 export class PrefixCounter {
-  private readonly databases = new Map<number, Map<string | null, number>>();
+  private readonly grouper = new KeyGrouper();
 
   add(db: number, name: Buffer): void {
-    const counts = this.databases.get(db) ?? new Map<string | null, number>();
-    this.databases.set(db, counts);
-    const colon = name.indexOf(":");
-    const own = colon === -1 ? null : name.toString("latin1", 0, colon + 1);
-    const prefix = counts.has(own) || counts.size < MAX_COUNTED_PREFIXES ? own : null;
-    counts.set(prefix, (counts.get(prefix) ?? 0) + 1);
+    // With one byte for each key, the number of keys decides which groups matter.
+    const sizes = { bytes: 1, bytesWithoutTtl: 0, bytesWithFieldTtl: 0 };
+    this.grouper.add({ database: db, name: name.toString(), type: "", ...sizes });
   }
 
   /** Returns the groups by database, the largest first. Their counts add up to the number of keys. */
   list(): PrefixCount[] {
-    return [...this.databases]
+    return [...Map.groupBy(this.grouper.listGroups(), ({ database }) => database)]
       .toSorted(([a], [b]) => a - b)
-      .flatMap(([db, counts]) => {
-        const named = [...counts]
-          .flatMap(([prefix, keys]) => (prefix === null ? [] : [{ prefix, keys }]))
-          .toSorted((a, b) => b.keys - a.keys || a.prefix.localeCompare(b.prefix))
+      .flatMap(([db, groups]) => {
+        const named = groups
+          .filter(({ pattern }) => pattern !== "*")
+          .toSorted((a, b) => b.keys - a.keys || a.pattern.localeCompare(b.pattern))
           .slice(0, MAX_LISTED_PREFIXES)
-          .map(({ prefix, keys }) => ({
-            db,
-            prefix: `${formatKeyName(Buffer.from(prefix, "latin1"))}*`,
-            keys,
-          }));
-        const total = [...counts.values()].reduce((sum, keys) => sum + keys, 0);
+          .map(({ pattern, keys }) => ({ db, prefix: pattern, keys }));
+        const total = groups.reduce((sum, { keys }) => sum + keys, 0);
         const others = named.reduce((rest, { keys }) => rest - keys, total);
         return others === 0 ? named : [...named, { db, prefix: null, keys: others }];
       });

@@ -1,5 +1,6 @@
+import { escapeName } from "../../../base/untrusted-names.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
-import { formatKeyName, sendBatch } from "./key-batches.ts";
+import { sendBatch } from "./key-batches.ts";
 
 /** The names of a server's data that is not stored in keys. */
 export interface Definitions {
@@ -22,7 +23,7 @@ export async function listMissingDefinitions(
 async function listDefinitions(redis: RedisConnection): Promise<Definitions> {
   const [libraries, indexes] = await sendBatch(redis, [["FUNCTION", "LIST"], ["FT._LIST"]]);
   const toList = (reply: unknown): unknown[] => (Array.isArray(reply) ? reply : []);
-  const toName = (name: unknown) => formatKeyName(Buffer.isBuffer(name) ? name : Buffer.from(String(name)));
+  const toName = (name: unknown) => escapeName(Buffer.isBuffer(name) ? name : Buffer.from(String(name)));
   return {
     // Each library starts with the field `library_name`.
     functionLibraries: toList(libraries)

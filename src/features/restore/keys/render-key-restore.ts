@@ -1,6 +1,7 @@
 import prettyMs from "pretty-ms";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../../base/remedy.ts";
+import { shortenName } from "../../../base/untrusted-names.ts";
 import { formatBytes, pluralize } from "../../../base/units.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { KEY_STATES, type KeyState } from "./compare-keys.ts";
@@ -35,7 +36,7 @@ export function renderKeyRestorePlan(plan: KeyRestorePlan, colors: Colors): stri
     const line = `  ${String(plan[state]).padStart(String(matched).length)} ${state}`;
     const examples = plan.examples
       .filter((each) => each.state === state)
-      .map(({ db, key }) => `${indent}db${db} ${key}`);
+      .map(({ db, key }) => `${indent}db${db} ${shortenName(key)}`);
     if (examples.length === 0) return state === "unknown" ? [] : [line];
     return [
       `${line}: ${effects[state]}`,
@@ -122,7 +123,7 @@ export function renderKeyRestoreResult(result: KeyRestoreResult, colors: Colors)
   return [
     isKeyRestoreIncomplete(result) ? colors.red(`incomplete: ${headline}`) : colors.green(headline),
     ...details.filter(([count]) => count > 0).map(([count, text]) => `  ${count} ${text}`),
-    ...failures.map(({ db, key, reason }) => `    db${db} ${key}: ${reason}`),
+    ...failures.map(({ db, key, reason }) => `    db${db} ${shortenName(key)}: ${reason}`),
     ...(failed > failures.length ? ["    ..."] : []),
     ...(failed > 0 ? ["to read the keys that failed, replace --keys with --inspect"] : []),
     ...(lostWrites !== null && result.kept + lostWrites.deleted + lostWrites.undeleted > 0
