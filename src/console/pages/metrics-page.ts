@@ -6,22 +6,17 @@ import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../base/remedy.ts
 import { formatDateAndSecond, formatLocalOffset } from "../../base/time-format.ts";
 import { HOUR_MS } from "../../base/units.ts";
 import { getLocalUtcOffset } from "../../terminal/time-options.ts";
-import { estimateMsUntilMemoryFull } from "../../cluster/memory-trend.ts";
-import { forecastMsUntilFull } from "../../cluster/memory-usage.ts";
+import { forecastMsUntilFull, getMasterMemory, isNearlyFull } from "../../cluster/memory-usage.ts";
 import type { Topology } from "../../config/topology.ts";
 import { renderRoleChart } from "../../features/history/role-chart.ts";
-import {
-  type GraphSeries,
-  type MetricGraph,
-  MEMORY_USAGE_TITLE,
-} from "../../features/monitoring/metric-graphs.ts";
+import { type GraphSeries, type MetricGraph } from "../../features/monitoring/metric-graphs.ts";
+import { describeMemoryUsage } from "../../features/resource-usage/memory/memory-report.ts";
 import { createWallClockAxis, PHONE_CHART_SIZE } from "../../html/chart-axis.ts";
 import { createNumberCell, renderHeaderRow, renderTableRow, type Html } from "../../html/html.ts";
 import type { RecentMetrics } from "../background-data.ts";
 import { formatMetricValue, LINE_DASHES, type ChartData } from "../browser/chart-data.ts";
 import { getRolesAndOutages } from "../timeline.ts";
 import {
-  formatRoughDuration,
   linkNodes,
   parseTimeRange,
   renderCard,
@@ -32,8 +27,6 @@ import {
 } from "./components.ts";
 
 const MAX_SLOW_COMMAND_ROWS = 10;
-/** A node that uses this share of maxmemory needs no forecast. */
-const FULL_MEMORY_SHARE = 0.99;
 /** A chart with more lines than this omits the lines that are always 0. */
 const HIDE_ZERO_LINES_ABOVE = 4;
 
@@ -47,7 +40,7 @@ export function renderMetricsPage(input: PageInput): Html {
     html`${metrics.prometheusError === null ? null : html`<p class="note">The charts need Prometheus: ${renderInlineCode(metrics.prometheusError)}.</p>`}
       ${renderCharts(topology, metrics.graphs, rangeMs)} ${renderRolesCard(input, rangeMs)}
       <div class="columns" id="summaries">
-        ${renderMemoryCard(input, metrics)} ${renderSlowCommandsCard(topology, metrics)}
+        ${renderMemoryCard(input)} ${renderSlowCommandsCard(topology, metrics)}
       </div>`;
   return html`<div class="heading">
       <h1>Metrics</h1>
@@ -156,25 +149,15 @@ function renderRolesCard({ view }: PageInput, rangeMs: number): Html {
   );
 }
 
-function renderMemoryCard({ view: { snapshot } }: PageInput, { graphs }: RecentMetrics): Html {
-  const usage = graphs.find(({ title }) => title === MEMORY_USAGE_TITLE)?.series ?? [];
-  const forecasts = usage.flatMap(({ name, points }) => {
-    const share = points.at(-1)?.[1] ?? NaN;
-    if (share >= FULL_MEMORY_SHARE)
-      return html`<p class="note">${name} uses ${formatMetricValue(share, "percentunit")} of maxmemory.</p>`;
-    // The supervisor sees a sudden growth first, and the graph shows a slow one.
-    const soonMs = name === snapshot.master?.node ? forecastMsUntilFull(snapshot) : null;
-    const ms = soonMs ?? estimateMsUntilMemoryFull(points);
-    if (ms === null) return [];
-    return html`<p class="note">
-      At the current rate, ${name} will reach maxmemory in ${formatRoughDuration(ms)}. It will then evict keys
-      or reject writes, depending on <code>maxmemory-policy</code>.
-    </p>`;
-  });
+function renderMemoryCard({ view: { snapshot } }: PageInput): Html {
+  const memory = getMasterMemory(snapshot);
+  const msUntilFull = forecastMsUntilFull(snapshot);
+  const master = memory && { ...memory, secondsUntilFull: msUntilFull && msUntilFull / 1000 };
+  const isAlarming = memory === null || isNearlyFull(memory) || msUntilFull !== null;
   return renderCard(
     "memory",
     "Memory",
-    html`${forecasts.length === 0 && usage.length > 0 ? html`<p>No node is on course to reach maxmemory.</p>` : forecasts}
+    html`<p class="${isAlarming ? "note" : ""}">Now, ${describeMemoryUsage({ master })}.</p>
       <p><a href="/memory">Show what uses the memory</a>.</p>`,
   );
 }

@@ -284,23 +284,18 @@ it("links a runbook only if it is a web address", async () => {
   expect(html).not.toContain('href="javascript');
 });
 
-it("renders the chart data with its gaps, and forecasts when memory will be full", async () => {
+it("renders the chart data with its gaps, and the master's memory", async () => {
   const minutes = buildGraphs()[0]!.series[0]!.points;
   const graphs = [
     createMetricGraph("Hit rate", [
       { name: "redis-master", points: minutes.map(([ms, i]) => [ms, i === 30 ? NaN : i]) },
-    ]),
-    createMetricGraph("Memory usage (% of maxmemory)", [
-      { name: "redis-slave-2", points: minutes.map(([ms, i]) => [ms, 0.4 + i / 1_000]) },
-      { name: "redis-slave-1", points: minutes.map(([ms]) => [ms, 1]) },
     ]),
   ];
   const { html, text } = await fetchPage("/metrics", {
     getMetrics: () => ({ value: { ...LOADED_DATA.getMetrics().value, graphs } }),
   });
   expect(html).toContain(",29,null,31,");
-  expect(text).toContain("redis-slave-2 will reach maxmemory in 9 hours");
-  expect(text).toContain("redis-slave-1 uses 100 % of maxmemory");
+  expect(text).toContain("Now, the master&#39;s memory is unknown");
   expect(text).toContain("KEYS redis-master 3 90ms 50ms");
 });
 

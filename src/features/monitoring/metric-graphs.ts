@@ -6,8 +6,8 @@ import {
   type PanelDefinition,
 } from "../../render/monitoring/dashboards/dashboard-model.ts";
 import {
-  buildRateExpr,
-  REDIS_PROMQL_SELECTOR,
+  buildCommandRateExpr,
+  CLUSTER_PROMQL_MATCHER,
 } from "../../render/monitoring/dashboards/dashboard-queries.ts";
 import { formatPromDuration, getPromqlRangeWindowMs } from "../../render/monitoring/rule-timing.ts";
 import type { Context } from "../../engine/context.ts";
@@ -35,7 +35,7 @@ export interface MetricGraph extends Pick<PanelDefinition, "title" | "descriptio
 }
 
 const sumRatesByNode = (metric: string) =>
-  `sum by (instance) (${buildRateExpr(metric, REDIS_PROMQL_SELECTOR)})`;
+  `sum by (instance) (${buildCommandRateExpr(metric, CLUSTER_PROMQL_MATCHER)})`;
 
 /** Grafana shows the latency by command on its node dashboard. This panel compares the nodes instead. */
 const LATENCY_PANEL = createTimeSeriesPanel({
@@ -135,8 +135,6 @@ type ValueExtractor = (
   isMaster: boolean,
 ) => Record<string, number | null>;
 
-/** The title of the graph from which the console forecasts when memory is full. */
-export const MEMORY_USAGE_TITLE = "Memory usage (% of maxmemory)";
 const KEY_COUNT_TITLE = "Keys per database";
 
 /**
@@ -149,7 +147,7 @@ const EXTRACTORS_BY_TITLE: Record<string, ValueExtractor> = {
   "Hit rate": ({ rates }) => ({ "": rates && rates.hits / (rates.hits + rates.misses) }),
   "Connected clients": ({ status }) => ({ "": status.clients }),
   Memory: ({ status }) => ({ "": status.memoryBytes }),
-  [MEMORY_USAGE_TITLE]: ({ status: { memoryBytes, maxMemoryBytes } }) =>
+  "Memory usage (% of maxmemory)": ({ status: { memoryBytes, maxMemoryBytes } }) =>
     maxMemoryBytes ? { "": (memoryBytes ?? NaN) / maxMemoryBytes } : {},
   [KEY_COUNT_TITLE]: ({ status }, isMaster) => (isMaster ? (status.keys ?? {}) : {}),
   "Network in": ({ rates }) => ({ "": rates?.input ?? null }),

@@ -1,6 +1,7 @@
 import { createPromqlRangeWindows, getScrapeTimeoutMs } from "./rule-timing.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
-import { buildReplicatedCommandsRegex } from "./write-commands.ts";
+import { buildClientHitRateExpr, buildClientHitsExpr, CLIENT_HITS_SERIES } from "./census-exclusion.ts";
+import { buildCommandsRegex, REPLICA_BACKGROUND_COMMANDS } from "./write-commands.ts";
 import { buildWriteFailureExpr, WRITE_FAILURE_SERIES } from "./write-failure-rules.ts";
 
 /** A Prometheus recording rule, which precomputes a series for alerts and dashboards. */
@@ -50,7 +51,7 @@ function buildNodeUpExpr(monitoring: MonitoringSettings): string {
 /** Returns the Prometheus recording rules in dependency order. */
 export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRule[] {
   const { window } = createPromqlRangeWindows(monitoring);
-  const hits = `rate(redis_keyspace_hits_total{job="redis"}[${window(300)}])`;
+  const hits = buildClientHitRateExpr('{job="redis"}', window(300));
   const misses = `rate(redis_keyspace_misses_total{job="redis"}[${window(300)}])`;
   return [
     {
@@ -103,6 +104,11 @@ export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRu
       help: "Used memory as a fraction of maxmemory, from 0 to 1. Absent if maxmemory is not set.",
     },
     {
+      record: CLIENT_HITS_SERIES,
+      expr: buildClientHitsExpr(),
+      help: "Key lookups that found the key, without those of the key census.",
+    },
+    {
       record: "redis:keyspace_lookups:rate5m",
       expr: `${hits} + ${misses}`,
       help: "Key lookups per second by read commands.",
@@ -121,9 +127,9 @@ export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRu
       record: "redis:client_commands:rate1m",
       expr:
         `(rate(redis_commands_processed_total{job="redis"}[${window(60)}]) and on (cluster, instance) redis:is_master == 1)\n` +
-        `or (sum by (cluster, instance, job) (rate(redis_commands_total{job="redis", cmd!~"${buildReplicatedCommandsRegex()}"}[${window(60)}]))\n` +
+        `or (sum by (cluster, instance, job) (rate(redis_commands_total{job="redis", cmd!~"${buildCommandsRegex(REPLICA_BACKGROUND_COMMANDS)}"}[${window(60)}]))\n` +
         "  and on (cluster, instance) redis:is_master == 0)",
-      help: "Commands per second that clients sent to a node. On a replica, replicated commands are excluded.",
+      help: "Commands per second that clients sent to a node. On a replica, replicated commands and those of the key census are excluded.",
     },
     {
       record: "cluster:redis_client_commands:rate1m",

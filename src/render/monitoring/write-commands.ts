@@ -1,3 +1,5 @@
+import { CENSUS_COMMANDS } from "../../redis/census-commands.ts";
+
 /**
  * The commands that a master propagates to its replicas, as the exporter labels them. A replica counts them
  * like client commands, so a plain sum over the cluster would count every write once per node.
@@ -33,12 +35,14 @@ const REPLICATION_LINK_COMMANDS = [
   "script|flush",
 ];
 
-/**
- * Returns a regular expression for the `cmd` label that matches all replicated commands, escaped for a quoted
- * PromQL string.
- */
-export function buildReplicatedCommandsRegex(): string {
-  return [...WRITE_COMMANDS, ...REPLICATION_LINK_COMMANDS]
-    .map((name) => name.replaceAll("|", String.raw`\\|`))
-    .join("|");
+/** The commands that do not count as a client's on a replica. */
+export const REPLICA_BACKGROUND_COMMANDS: readonly string[] = [
+  ...WRITE_COMMANDS,
+  ...REPLICATION_LINK_COMMANDS,
+  ...CENSUS_COMMANDS,
+];
+
+/** Returns a regular expression for the `cmd` label that matches the commands, escaped for a quoted PromQL string. */
+export function buildCommandsRegex(commands: readonly string[]): string {
+  return commands.map((name) => name.replaceAll("|", String.raw`\\|`)).join("|");
 }

@@ -264,6 +264,14 @@ describe("default alert rules (promtool)", () => {
       'redis_instance_info{job="redis", instance="a", maxmemory_policy="noeviction"}': "1x100",
     };
     expectFiring({ [hits]: "0+150x100", [misses]: "0+150x100", ...store }, "22m", "RedisLowHitRate", []);
+    const census = {
+      'redis_commands_total{job="redis", instance="a", cmd="memory|usage"}': "_ 50000+50000x99",
+    };
+    expectFiring({ [hits]: "0+100150x100", [misses]: "0+150x100", ...census }, "22m", "RedisLowHitRate", [
+      { instance: "a" },
+    ]);
+    // Another tool's MEMORY USAGE makes the hits unknown.
+    expectFiring({ [hits]: "0+50270x100", [misses]: "0+300x100", ...census }, "22m", "RedisLowHitRate", []);
     expectFiring({ [hits]: "0+15x100", [misses]: "0+15x100" }, "22m", "RedisLowHitRate", []);
     expectFiring({ [hits]: "0+270x100", [misses]: "0+30x100" }, "22m", "RedisLowHitRate", []);
   });

@@ -1,3 +1,4 @@
+import { buildRateWithoutCensusExpr } from "../census-exclusion.ts";
 import type { PanelValueMapping } from "./dashboard-model.ts";
 
 /** PromQL label matchers for the selected cluster, and for the selected node in it. */
@@ -17,6 +18,11 @@ export function restrictPromqlToMaster(expr: string): string {
 /** Returns the PromQL for a counter's per-second rate over Grafana's `$__rate_interval`. */
 export function buildRateExpr(metric: string, selector: string): string {
   return `rate(${metric}${selector}[$__rate_interval])`;
+}
+
+/** Returns the PromQL for the rate of a counter with a `cmd` label, without a key census. */
+export function buildCommandRateExpr(metric: string, matchers: string): string {
+  return buildRateWithoutCensusExpr(metric, matchers, "$__rate_interval");
 }
 
 /**

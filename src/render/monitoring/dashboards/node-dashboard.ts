@@ -1,3 +1,4 @@
+import { buildClientHitRateExpr } from "../census-exclusion.ts";
 import { buildMaxClientsExpr } from "../recording-rules.ts";
 import { NODE_PERSISTENCE_ROW, NODE_REPLICATION_ROW } from "./durability-rows.ts";
 import {
@@ -13,6 +14,7 @@ import {
   buildKeyCountExpr,
   NODE_PROMQL_MATCHERS,
   REDIS_NODE_PROMQL_SELECTOR,
+  buildCommandRateExpr,
   buildRateExpr,
   ROLE_PANEL_MAPPING,
   buildRoleExpr,
@@ -85,7 +87,7 @@ const COMMANDS_ROW: DashboardRow = {
       unit: "ops",
       queries: [
         createPanelQuery(
-          `topk(10, ${buildRateExpr("redis_commands_total", REDIS_NODE_PROMQL_SELECTOR)})`,
+          `topk(10, ${buildCommandRateExpr("redis_commands_total", NODE_PROMQL_MATCHERS)})`,
           "{{cmd}}",
         ),
       ],
@@ -97,7 +99,7 @@ const COMMANDS_ROW: DashboardRow = {
       unit: "s",
       queries: [
         createPanelQuery(
-          `topk(10, ${buildRateExpr("redis_commands_duration_seconds_total", REDIS_NODE_PROMQL_SELECTOR)} / (${buildRateExpr("redis_commands_total", REDIS_NODE_PROMQL_SELECTOR)} > 0))`,
+          `topk(10, ${buildCommandRateExpr("redis_commands_duration_seconds_total", NODE_PROMQL_MATCHERS)} / (${buildCommandRateExpr("redis_commands_total", NODE_PROMQL_MATCHERS)} > 0))`,
           "{{cmd}}",
         ),
       ],
@@ -188,7 +190,7 @@ const USAGE_ROW: DashboardRow = {
       unit: "ops",
       width: 8,
       queries: [
-        createPanelQuery(buildRateExpr("redis_keyspace_hits_total", REDIS_NODE_PROMQL_SELECTOR), "hits"),
+        createPanelQuery(buildClientHitRateExpr(REDIS_NODE_PROMQL_SELECTOR, "$__rate_interval"), "hits"),
         createPanelQuery(buildRateExpr("redis_keyspace_misses_total", REDIS_NODE_PROMQL_SELECTOR), "misses"),
       ],
     }),
