@@ -71,8 +71,9 @@ export const RESOURCE_FINDINGS = {
     severities: ["warning", "info"],
     risk: "the kernel kills a node when memory runs out, most likely during a save or a full resync",
     meaning:
-      "Together, the nodes may use more than 80% of the host's memory, which leaves too little for forks and buffers. An informational finding reports a node without `maxmemory`.",
-    action: "Set `redis.config.maxmemory` to the value in the finding or less, and run `vedette up`.",
+      "A host has less memory than twice the `maxmemory` of each of its nodes, plus 1.1 times `maxmemory` to verify a backup. An informational finding reports a node without `maxmemory`.",
+    action:
+      "Add memory, or set `redis.config.maxmemory` to the value in the finding or less, and run `vedette up`.",
   },
   FRAGMENTED: {
     rank: 1080,

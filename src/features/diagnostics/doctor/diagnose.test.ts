@@ -274,13 +274,24 @@ describe("memory checks", () => {
   it("reports when the memory limits exceed the host's memory", () => {
     const small = { ...HEALTHY_HOST_DIAGNOSTICS, memoryBytes: 1024 * MB };
     expect(summarizeDiagnoses({ overrides: { host: small } })).toEqual(["warning MEMORY_OVERCOMMITTED"]);
-    expect(expectOneDiagnosis({ overrides: { host: small } }).action).toContain("maxmemory to 204mb");
-    expect(
-      summarizeDiagnoses({ overrides: { host: { ...HEALTHY_HOST_DIAGNOSTICS, memoryBytes: 1281 * MB } } }),
-    ).toEqual([]);
+    expect(expectOneDiagnosis({ overrides: { host: small } }).action).toContain("maxmemory to 112mb");
+    // Four nodes of 256 MiB need 9.1 times that.
+    const diagnoseHost = (memoryBytes: number) =>
+      summarizeDiagnoses({ overrides: { host: { ...HEALTHY_HOST_DIAGNOSTICS, memoryBytes } } });
+    expect(diagnoseHost(2329 * MB)).toEqual(["warning MEMORY_OVERCOMMITTED"]);
+    expect(diagnoseHost(2330 * MB)).toEqual([]);
     expect(summarizeDiagnoses({ fixture: buildClusterWithMaster({ maxMemoryBytes: 0 }) })).toEqual([
       "info MEMORY_OVERCOMMITTED redis-master",
     ]);
+  });
+
+  it("does not compare all pods with the memory of the supervisor's Kubernetes node", () => {
+    const host = { ...HEALTHY_HOST_DIAGNOSTICS, memoryBytes: 1024 * MB };
+    const diagnoses = summarizeDiagnoses({
+      overrides: { host },
+      topology: () => ({ runtime: "kubernetes" }),
+    });
+    expect(diagnoses).not.toContain("warning MEMORY_OVERCOMMITTED");
   });
 
   it("reports fragmentation only when both the ratio and the wasted bytes are high", () => {

@@ -3,6 +3,8 @@ import { shortenName } from "../../../base/untrusted-names.ts";
 import { getEvictionPolicy } from "../../../cluster/checks/memory-checks.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { canEvictKeys, formatMemorySettings } from "../../../cluster/eviction.ts";
+import { findHostMemoryShortage } from "../../../cluster/host-memory.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { isCacheByDesign } from "../../../config/topology.ts";
 import { MAX_LARGE_KEYS } from "../../../cluster/key-census.ts";
 import { describeMemoryCause } from "../../../cluster/memory-culprits.ts";
@@ -17,10 +19,7 @@ import {
 } from "./diagnosis.ts";
 import { HOUR_MS, formatBytes, pluralize } from "../../../base/units.ts";
 
-/**
- * The fraction of a memory limit above which it counts as full. For the host's memory, the rest is needed for
- * forks, buffers and the OS.
- */
+/** The fraction of a memory limit above which it counts as full. */
 const MAX_MEMORY_FRACTION = 0.8;
 const BIG_KEY_BYTES = 10 * 2 ** 20;
 const FRAGMENTATION_THRESHOLD = { ratio: 1.4, bytes: 32 * 2 ** 20 };
@@ -41,18 +40,21 @@ export function diagnoseMemory(ctx: DoctorContext): DoctorFinding[] {
   ].filter((each) => each !== null);
 }
 
-function checkTotalMaxMemory({ nodes, diagnostics }: DoctorContext): DoctorFinding | null {
+function checkTotalMaxMemory({ topology, nodes, diagnostics }: DoctorContext): DoctorFinding | null {
+  // In a pod, the memory is that of the supervisor's Kubernetes node, which need not run any data node.
+  if (RUNTIME_TRAITS[topology.runtime].spansHosts && diagnostics.hosts === undefined) return null;
   const { memoryBytes } = diagnostics.host;
-  const totalBytes = nodes.reduce(
-    (total, { status }) => total + (status.maxMemoryBytes || (status.memoryBytes ?? 0)),
-    0,
-  );
-  if (memoryBytes === null || totalBytes <= MAX_MEMORY_FRACTION * memoryBytes) return null;
-  const perNodeMb = Math.floor((MAX_MEMORY_FRACTION * memoryBytes) / Math.max(1, nodes.length) / 2 ** 20);
+  const limits = nodes.map(({ status }) => status.maxMemoryBytes || (status.memoryBytes ?? 0));
+  const shortage = findHostMemoryShortage(limits, memoryBytes);
+  if (memoryBytes === null || shortage === null) return null;
   return createDoctorFinding("MEMORY_OVERCOMMITTED", "warning", null, {
-    message: `the nodes on ${diagnostics.hosts === undefined ? "this" : "the"} host can use ${formatBytes(totalBytes)} in total (maxmemory), and the host has ${formatBytes(memoryBytes)}: more than ${MAX_MEMORY_FRACTION * 100}% leaves too little memory for forks and buffers`,
-    action: advise`set maxmemory to ${perNodeMb}mb or less under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
-    evidence: { maxmemorySumBytes: totalBytes, hostMemoryBytes: memoryBytes },
+    message: shortage.message,
+    action: advise`${shortage.advice}, then run ${APPLY_CONFIG}`,
+    evidence: {
+      maxmemorySumBytes: limits.reduce((sum, bytes) => sum + bytes, 0),
+      hostMemoryBytes: memoryBytes,
+      neededBytes: shortage.neededBytes,
+    },
   });
 }
 
