@@ -37,15 +37,21 @@ export async function benchCliCpuTime(bench: BenchContext): Promise<Measurement[
  * Runs `node ARGS` and returns its user and system CPU time in ms, including that of its children. Bash measures it,
  * because Node.js does not report the CPU time of a child process.
  *
- * @throws if the process fails
+ * @throws if the process exits with another code than `exitCodes`
  */
-function measureCpuTime(args: readonly string[], cwd: string): number {
+export function measureCpuTime(args: readonly string[], cwd: string, exitCodes = [0]): number {
   // Variables such as NODE_EXTRA_CA_CERTS can triple the baseline, which would hide the cost of a command.
   const env = { PATH: process.env["PATH"], HOME: process.env["HOME"], TIMEFORMAT: "%3U %3S" };
   const bashArgs = ["-c", 'time "$@"', "bash", process.execPath, ...args];
-  const { status, stderr } = spawnSync("bash", bashArgs, { cwd, env, encoding: "utf8" });
+  const { status, stderr } = spawnSync("bash", bashArgs, {
+    cwd,
+    env,
+    encoding: "utf8",
+    stdio: ["ignore", "ignore", "pipe"],
+  });
   const [, user, system] = /([\d.]+) ([\d.]+)\n$/.exec(stderr) ?? [];
-  if (status !== 0 || user === undefined) throw new Error(`measuring node ${args.join(" ")}: ${stderr}`);
+  if (!exitCodes.includes(status ?? -1) || user === undefined)
+    throw new Error(`measuring node ${args.join(" ")}: ${stderr}`);
   return (Number(user) + Number(system)) * 1000;
 }
 

@@ -4,6 +4,7 @@ import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
 import { putSelectedServerOnPath } from "../test/support/current-servers.ts";
 import { benchSupervisorRestart } from "./supervisor-restart.ts";
+import { benchAgedCluster } from "./aged.ts";
 import { benchArchive } from "./archive.ts";
 import { benchBackup } from "./backup.ts";
 import { benchClients } from "./clients.ts";
@@ -52,6 +53,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   "config-dry-run": benchConfigDryRun,
   status: benchCliStartup,
   "cli-cpu": benchCliCpuTime,
+  aged: benchAgedCluster,
   supervisor: benchSupervisor,
   idle: benchIdle,
   "supervisor-restart": benchSupervisorRestart,
