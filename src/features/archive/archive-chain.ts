@@ -122,7 +122,7 @@ export function isIndexPageFile(id: string, file: string): boolean {
 }
 
 function isChainFile(id: string, pattern: RegExp, file: string): boolean {
-  return file.startsWith(`${id}.`) && pattern.test(file.slice(id.length + 1));
+  return file[id.length] === "." && file.startsWith(id) && pattern.test(file.slice(id.length + 1));
 }
 
 /** Parses a chain manifest. Throws an error with the reason if the text is not a valid manifest. */

@@ -20,8 +20,11 @@ import { checkChain, type ChainCheckOptions } from "./check-chain.ts";
 import { withRecordedDelays } from "./extend-chain.ts";
 import { listDamageReports, toDamageIncident, type DamageReport } from "./damage-decision.ts";
 
-/** The number of chains that are listed at the same time. */
-const CHAIN_CONCURRENCY = 8;
+/**
+ * The number of chains that are listed at the same time, which share one pass over a directory. Without `maxSegments`, only
+ * this number limits the memory.
+ */
+const CHAIN_CONCURRENCY = { limited: 32, unlimited: 8 };
 
 export interface ArchiveCheckOptions extends ChainCheckOptions {
   /** Limits the cost: only the newest chains are checked, until they have this many segments. */
@@ -54,7 +57,8 @@ export async function checkArchive(
   };
   let budget = options.maxSegments ?? Infinity;
   const newestFirst = catalog.own.toSorted((a, b) => b.until - a.until);
-  const concurrency = options.depth === "listing" ? CHAIN_CONCURRENCY : 1;
+  const listings = CHAIN_CONCURRENCY[budget === Infinity ? "unlimited" : "limited"];
+  const concurrency = options.depth === "listing" ? listings : 1;
   const chains = await mapConcurrently(newestFirst, concurrency, async (chain) => {
     if (budget <= 0) {
       unchecked.push({ chain: chain.id, reason: null });

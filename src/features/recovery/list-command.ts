@@ -43,12 +43,15 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
     io.log(
       `warning: ${store.location} has none of the files that this cluster has stored there; is its disk mounted?`,
     );
-  const catalog = await readBackupCatalog(store, owner);
+  // Concurrent listings share one pass over a directory.
+  const [catalog, archive] = await Promise.all([
+    readBackupCatalog(store, owner),
+    listArchive({ ctx, store: opened.store, owner }, store),
+  ]);
   const { others, unreadable, orphanedFiles, hidden } = catalog;
   const backups = [...catalog.backups, ...listBackupsWithoutData(owner, catalog)];
   const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
   const hiddenBackups = backups.filter(({ id }) => hidden.has(id));
-  const archive = await listArchive({ ctx, store: opened.store, owner }, store);
   const { own: chains, hidden: hiddenChains, others: otherChains, check } = archive;
   const foreignBackups = groupBackupsByOriginCluster([
     ...(owner.source === undefined ? others : []).map(getBackupOwnershipFields),

@@ -32,6 +32,16 @@ describe("DirectoryBackupStore", () => {
   });
   afterEach(() => rmSync(join(dir, ".."), { recursive: true, force: true }));
 
+  it("lists every regular file of a directory that takes several reads", async () => {
+    const names = Array.from({ length: 2_100 }, (_, index) => `chain.${String(index).padStart(4, "0")}`);
+    for (const name of names) writeFileSync(join(dir, name), name.slice(0, Number(name.at(-1))));
+    symlinkSync(join(dir, "chain.0001"), join(dir, "chain.link"));
+    const files = await store.list("chain.");
+    expect(files.map(({ name, bytes }) => [name, bytes])).toEqual(
+      names.map((name) => [name, Number(name.at(-1))]),
+    );
+  });
+
   it("publishes a file only when complete, with owner-only permissions, and never overwrites on create", async () => {
     expect(await store.create("a.rdb", createStream("one", "two"), options)).toBe(true);
     expect(await store.create("a.rdb", createStream("three"), options)).toBe(false);

@@ -19,7 +19,7 @@ import {
   type BackupStoreFile,
   type BackupStoreWriteOptions,
 } from "./backup-store.ts";
-import { openRegularFile, readRegularFile, statRegularFile } from "./regular-file.ts";
+import { openRegularFile, readRegularFile, statRegularFile, statRegularFiles } from "./regular-file.ts";
 import { DAY_MS } from "../../../base/units.ts";
 import { syncToDisk } from "../../../base/disk-sync.ts";
 
@@ -27,7 +27,8 @@ const PRIVATE_FILE_MODE = 0o600;
 const PRIVATE_DIR_MODE = 0o700;
 /** The number of bytes between two syncs to disk, the same as REDIS_AUTOSYNC_BYTES in Redis. */
 const SYNC_INTERVAL_BYTES = 4 * 1024 * 1024;
-const STAT_CONCURRENCY = 64;
+/** The number of directory entries that one request reads. */
+const SCAN_BUFFER_SIZE = 1024;
 const TEMP_FILE_PREFIX = ".tmp-";
 /**
  * The maximum length of the owner part of a temporary file's name, so that the full name stays within the
@@ -80,12 +81,9 @@ export class DirectoryBackupStore implements BackupStore {
       const names: string[] = [];
       await this.forEachName(prefix, (name) => names.push(name));
       const files: BackupStoreFile[] = [];
-      const addFile = async (name: string) => {
-        const stats = await statRegularFile(join(this.location, name));
-        if (stats !== null) files.push({ name, bytes: stats.size, modifiedAt: Math.round(stats.mtimeMs) });
-      };
-      for (let i = 0; i < names.length; i += STAT_CONCURRENCY)
-        await Promise.all(names.slice(i, i + STAT_CONCURRENCY).map(addFile));
+      await statRegularFiles(this.location, names, (name, { size, mtimeMs }) =>
+        files.push({ name, bytes: size, modifiedAt: Math.round(mtimeMs) }),
+      );
       return files.sort((a, b) => (a.name < b.name ? -1 : 1));
     });
   }
@@ -181,11 +179,16 @@ export class DirectoryBackupStore implements BackupStore {
       const readEntries = async (): Promise<void> => {
         this.nextScan = null;
         // `readdir` would not fit into the supervisor's heap.
-        const entries = await opendir(this.location, { bufferSize: 1024 }).catch(
+        await using dir = await opendir(this.location, { bufferSize: SCAN_BUFFER_SIZE }).catch(
           fallbackOnErrorCode("ENOENT", null),
         );
-        for await (const entry of entries ?? [])
+        if (dir === null) return;
+        for (let count = 0; ; count++) {
+          // The asynchronous call fills the buffer. A promise for each buffered entry would triple the CPU time.
+          const entry = count % SCAN_BUFFER_SIZE === 0 ? await dir.read() : dir.readSync();
+          if (entry === null) return;
           if (entry.isFile()) for (const each of visitors) each(entry.name);
+        }
       };
       this.lastScan = this.lastScan.then(readEntries, readEntries);
       this.nextScan = { visitors, done: this.lastScan };
