@@ -55,7 +55,9 @@ it(
     );
     const codes = status.findings.filter(({ severity }) => severity !== "info").map(({ code }) => code);
     expect(new Set(codes)).toEqual(new Set(["CLIENT_LIMIT_REACHED", "QUORUM_UNKNOWN"]));
-    expect((await runVedetteInProcess(cluster.dir, "status")).out).not.toMatch(/cannot be replaced/);
+    expect((await runVedetteInProcess(cluster.dir, "status")).out).not.toMatch(
+      /no quorum|cannot be replaced/,
+    );
 
     const namesClient = async () =>
       (await listAlerts()).some(

@@ -3,6 +3,7 @@ import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { areEndpointsAvailable, listEndpointProblems } from "../../../cluster/endpoint-availability.ts";
 import { formatBytes } from "../../../base/units.ts";
+import { isQuorumUnknown } from "../../../cluster/client-limits.ts";
 import { formatList, formatNodeOrAddress, describeUnknownAddress } from "../../../cluster/cluster-view.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
 import type { Finding } from "../../../cluster/finding.ts";
@@ -127,7 +128,10 @@ function formatMasterLine(snapshot: Snapshot, colors: Colors): string {
 
 function formatQuorumLine({ epoch, quorum, sentinels }: Snapshot, colors: Colors): string {
   const votes = `${quorum.reachable} of ${sentinels.length} Sentinels reachable, ${quorum.needed} needed`;
-  return `epoch ${epoch ?? "-"}, ${quorum.ok ? "quorum ok" : colors.red("no quorum")} (${votes})`;
+  const missing = isQuorumUnknown({ quorum, sentinels })
+    ? colors.yellow("quorum unknown")
+    : colors.red("no quorum");
+  return `epoch ${epoch ?? "-"}, ${quorum.ok ? "quorum ok" : missing} (${votes})`;
 }
 
 function renderNodeTable(topology: Topology, snapshot: Snapshot, colors: Colors): string[] {
