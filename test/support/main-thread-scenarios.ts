@@ -200,6 +200,10 @@ export const LOAD_SCENARIOS: LoadScenario[] = [
     client: null,
     start: async (clients) => {
       await configure(clients, "maxmemory", "8mb", "maxmemory-samples", "64");
+      await clients.open(
+        "admin",
+        createMany(60_000, () => ["SET", `key:${nextKey++}`, "v".repeat(100)]),
+      );
       await clients.repeat("api", () => createMany(500, () => ["SET", `key:${nextKey++}`, "v".repeat(100)]));
     },
   },

@@ -16,6 +16,8 @@ const COST = {
   argumentByte: 5e-9,
   connection: 30e-6,
   tlsConnection: 600e-6,
+  /** What a handshake can take in addition, with a large key, a client certificate or the curve P-384. */
+  slowHandshake: 2e-3,
   evictedKey: 3e-6,
   /** `replicationFeedMonitors` escapes every argument. */
   monitoredByte: 15e-9,
@@ -179,10 +181,11 @@ function explainOtherTime(usage: MainThreadUsage, context: LoadContext): Estimat
   const spare = remaining - 2 * slowdown * sumShares(counted);
   const bytesIn = getRate("total_net_input_bytes");
   const hasLongCommands = bytesIn >= LONG_COMMAND_BYTES * getRate("total_commands_processed");
-  // No counter says whether the blocked clients wait for the written keys, or whether the arguments are short. This work
-  // therefore only gets time that nothing else explains.
+  // No counter says whether the blocked clients wait for the written keys, or whether handshakes are slow or arguments
+  // short. This work therefore only gets time that nothing else explains.
   const possible: Estimate[] = [
     ["blocked-clients", wakeUps * getValue("blocked_clients") * COST.blockedClient],
+    ["connections", context.usesTls ? getRate("total_connections_received") * COST.slowHandshake : 0],
     ["uploads", hasLongCommands ? bytesIn * COST.argumentByte : 0],
   ];
   const maxFactor = MAX_COST_FACTOR.outsideCommands * slowdown;

@@ -106,7 +106,10 @@ export function computeMainThreadUsage(
       : isPolling
         ? 0
         : Math.max(getRate("eventloop_duration_sum") / 1e6, cpu);
-  const busyFraction = Math.min(1, Math.max(explained + timed.expiration + timed.aof, worked));
+  // Valkey's working time omits defragmentation. A fork can be part of a command.
+  const known =
+    Math.max(explained, timed.forks) + timed.expiration + timed.aof + Math.min(timed.defragmentation, cpu);
+  const busyFraction = Math.min(1, Math.max(known, worked));
   return {
     intervalMs: Math.round(seconds * 1000),
     busyFraction,
