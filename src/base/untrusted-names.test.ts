@@ -1,6 +1,12 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { escapeKeyName, escapeName, matchesPattern, toNamePattern } from "./untrusted-names.ts";
+import {
+  escapeKeyName,
+  escapeName,
+  matchesPattern,
+  splitNamePattern,
+  toNamePattern,
+} from "./untrusted-names.ts";
 
 describe("toNamePattern", () => {
   it.each([
@@ -42,7 +48,8 @@ describe("toNamePattern", () => {
     ["user\u0000\ufffd7Q\u0001cart", "user*cart"],
     ["用户:123:购物车", "用户:*:购物车"],
     ["device:aa:bb:3f:cc:01:de:state", "device:*:state"],
-    ["otp_jane@example.com", "otp_*"],
+    ["jane_doe@example.com", "*"],
+    [`page:${"a1".repeat(87)}:jane.doe@example.com:${"b2".repeat(80)}:html`, "page:*:html"],
     ["reset:jane_doe@mail.example.co.uk:token", "reset:*:token"],
     ["api-7d9f8c6b5-xkqzp", "api-*"],
     [`sess:${"x9".repeat(500)}:data`, "sess:*:data"],
@@ -76,6 +83,10 @@ describe("toNamePattern", () => {
       { seed: 1, numRuns: 3_000 },
     );
   });
+});
+
+it("keeps the word before an address in a key's name, which other keys can prove to be a prefix", () => {
+  expect(splitNamePattern("otp_jane@example.com")).toEqual(["otp_", "*"]);
 });
 
 describe("escapeName", () => {

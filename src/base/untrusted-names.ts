@@ -54,9 +54,11 @@ const ACCIDENTAL_WORD = /^(?:[A-Za-z]{1,2}|[^aeiouy\P{Ll}\P{ASCII}]{5,})$/u;
 /** Values whose parts would pass for words: UUIDs, MAC addresses and URL escapes. */
 const COMPOUND_ID =
   /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\b(?:[\da-f]{2}[:-]){5}[\da-f]{2}\b|%[\da-f]{2}/gi;
-/** The first word of a whole name, as in `otp_jane@example.com`, is a prefix and not part of the address. */
+/** Captures the first word of a whole name, which is a prefix in `otp_jane@example.com`, but not in `jane_doe@example.com`. */
 const EMAIL_ADDRESS =
   /(^[a-z]+[-_](?=\w))?[\p{L}\d.+_'%-]*(?:@|%40)[\p{L}\d-]+(?:(?:\.[\p{L}\d-]+)*\.(?:[a-z]{2,3}|info)\b|(?=\.))/gu;
+/** Captures the end of a long name's head, which may be an address whose domain has been cut off. */
+const CUT_ADDRESS = /(?<=([\p{L}\d.+_'%@-]{0,64}))/uy;
 
 /** A token, the separators after it, and any bytes that are neither. No separator is special in a glob pattern or HTML. */
 const PIECE = /([\p{L}\p{M}\p{N}]*)([-:/|_.{}() #=@,;~+!^]*)([^-:/|_.{}() #=@,;~+!^\p{L}\p{M}\p{N}]*)/uy;
@@ -66,9 +68,11 @@ const BASE64_SEPARATORS = /^[-_+/]+$/;
  * Splits a name into labels, each of which is a word or `*`, with the separators after it. Everything that does not look
  * like a word is variable: `cart:8412:items` becomes `["cart:", "*:", "items"]`. The joined labels are a glob pattern
  * that matches the name, and a pattern without `*` is the name itself.
+ *
+ * @param keepsAddressPrefix true if the caller compares many names, and so can tell a prefix from a first name
  */
-export function splitNamePattern(name: string): string[] {
-  const text = maskCompoundIds(name);
+export function splitNamePattern(name: string, keepsAddressPrefix = true): string[] {
+  const text = maskCompoundIds(cutMiddle(name), keepsAddressPrefix);
   const labels: string[] = [];
   let length = 0;
   let isAfterBytes = false;
@@ -103,11 +107,18 @@ export function splitNamePattern(name: string): string[] {
 const isWildcard = (label: string): boolean => label.startsWith("*");
 const isWordLike = (token: string): boolean => ASCII_WORD.test(token) || OTHER_WORD.test(token);
 
-function maskCompoundIds(name: string): string {
+/** Puts the filler in place of a long name's middle. The census may have done so already. */
+function cutMiddle(name: string): string {
   const { head, tail, filler } = PATTERN_SOURCE;
-  const short =
-    name.length > head + filler.length + tail ? name.slice(0, head) + filler + name.slice(-tail) : name;
-  return (/@|%40/.test(short) ? short.replace(EMAIL_ADDRESS, "$1\0") : short).replace(COMPOUND_ID, "\0");
+  if (name.length < head + filler.length + tail) return name;
+  CUT_ADDRESS.lastIndex = head;
+  const [, address = ""] = CUT_ADDRESS.exec(name) ?? [];
+  return name.slice(0, head - address.length) + filler + name.slice(-tail);
+}
+
+function maskCompoundIds(name: string, keepsAddressPrefix: boolean): string {
+  const mask = keepsAddressPrefix ? "$1\0" : "\0";
+  return (/@|%40/.test(name) ? name.replace(EMAIL_ADDRESS, mask) : name).replace(COMPOUND_ID, "\0");
 }
 
 /** A token can contain, begin with or end with separators, which must not split its keys into groups. */
@@ -155,5 +166,5 @@ export function matchesPattern(pattern: string, name: string): boolean {
 
 /** Returns the fixed parts of a name, such as `cart:*:items` for `cart:8412:items`, or `worker-*` for `worker-17`. */
 export function toNamePattern(name: string): string {
-  return splitNamePattern(name).join("");
+  return splitNamePattern(name, false).join("");
 }
