@@ -1,4 +1,5 @@
 import { type Advice, advise, CONFIG_FILE, START_PROCESSES, vedette } from "../base/remedy.ts";
+import { isQuorumUnknown } from "./client-limits.ts";
 import { isPromotableBySentinel } from "./failover-candidates.ts";
 import {
   getForeignListenerHint,
@@ -185,6 +186,11 @@ export function getWrongMasterAdvice(
 export function checkQuorumAvailable({ snapshot }: SnapshotWithTopology): OperationRefusal | null {
   const { ok, needed, reachable } = snapshot.quorum;
   if (ok) return null;
+  if (isQuorumUnknown(snapshot))
+    return {
+      reason: "the quorum is unknown, because Sentinels at maxclients reject Vedette's connections",
+      next: advise`stop the client that holds the Sentinels' connections (${vedette`status`} names it), then retry`,
+    };
   const refusing = snapshot.sentinels.find((sentinel) => sentinel.quorumOk === false);
   const reason =
     reachable < needed || refusing === undefined

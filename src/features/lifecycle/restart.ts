@@ -6,6 +6,7 @@ import {
   getReportedMasterIdOrAddress,
   findReachableMaster,
   isConnectedReplica,
+  isWritableMaster,
 } from "../../cluster/cluster-view.ts";
 import { VedetteError, createRefusalError } from "../../base/errors.ts";
 import {
@@ -197,6 +198,16 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
     costs: [],
   };
   const checkResync = () => checkReplicasCanResync(ctx, snapshot, `restarting ${id}`, { restarted: [id] });
+  const isUnconfirmedMaster =
+    snapshot.master === null && snapshot.nodes.some((each) => each.node === id && isWritableMaster(each));
+  if (isUnconfirmedMaster) {
+    const costs = [
+      `${id} has the master role, but no majority of the Sentinels reports a master, so a switchover is not possible`,
+      "clients cannot write until the Sentinels confirm a master",
+    ];
+    const question = createImpactConfirmationPrompt(costs, `Restart ${id} anyway?`);
+    return { plan: { ...plan, asMaster: true, costs }, question };
+  }
   // A replica that is out of sync loses nothing by a restart, which may be what repairs it.
   if (snapshot.master?.node !== id) {
     const isInSync = snapshot.nodes.some((status) => status.node === id && isConnectedReplica(status));

@@ -59,6 +59,13 @@ it(
       /no quorum|cannot be replaced/,
     );
 
+    // No Sentinel confirms the master, so it could neither hand over its role nor start again.
+    const restart = await runVedetteInProcess(cluster.dir, "restart", "redis-master");
+    expect(restart.err).toMatch(/Restart redis-master anyway\?[^]*nothing was changed/);
+    expect((await runVedetteInProcess(cluster.dir, "switchover")).err).toContain(
+      "stop the client that holds",
+    );
+
     const namesClient = async () =>
       (await listAlerts()).some(
         ({ name, annotations }) =>
