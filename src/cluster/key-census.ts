@@ -95,6 +95,8 @@ export interface KeyCensusSummary {
   overhead: MemoryOverhead;
   /** The master's replication ID when the census began. A restore or a restart changes it. */
   replId: string | null;
+  /** The master's replication offset when the census began, in bytes. */
+  offset: number;
   /** The master's `evicted_keys` when the census began. */
   evictedKeys: number;
   /** The largest groups, largest first. */

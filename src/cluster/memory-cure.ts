@@ -65,7 +65,7 @@ function getCulpritCure(
       return advise`lower ${setting("redis.config.repl-backlog-size")} to ${formatSize(Math.floor(maxBytes / 4))} or less and run ${APPLY_CONFIG}`;
     case "keys":
     case "unexplained":
-      return adviseOnUnexplainedMemory(snapshot, memory);
+      return adviseOnUnexplainedMemory(topology, snapshot, memory);
   }
 }
 
@@ -95,7 +95,11 @@ function getBufferCure(client: ClientGroup | null): string {
 }
 
 /** Names what neither `INFO` nor the census measures. None of it is known to be the cause, so there is no cure. */
-function adviseOnUnexplainedMemory(snapshot: Snapshot, memory: MasterMemoryUsage): Advice {
+function adviseOnUnexplainedMemory(
+  { engine }: Topology,
+  snapshot: Snapshot,
+  memory: MasterMemoryUsage,
+): Advice {
   const census = snapshot.keyCensus ?? null;
   if (census?.stopReason !== null || hasDataChanged(memory, census) || hasHistoryChanged(memory, census))
     return advise`count the keys now with ${vedette`top --census`}`;
@@ -103,5 +107,7 @@ function adviseOnUnexplainedMemory(snapshot: Snapshot, memory: MasterMemoryUsage
     .filter(({ kind }) => !["clients", "scripts", "functions"].includes(kind))
     .filter(({ kind }) => memory.overhead[kind] >= memory.usedBytes / 100)
     .map(({ name }) => `the names in ${name}, `);
+  // Valkey 9.1 reports about 1 MB for a subscriber that has not read 29 messages of that size.
+  if (engine === "valkey") names.push("large messages that a slow subscriber has not read, ");
   return advise`see ${vedette`connect ${memory.node} -- MEMORY STATS`}: the cause is unknown, and nothing measures ${names.join("")}the ACL log, the indexes of modules, or a few huge elements in a large collection`;
 }

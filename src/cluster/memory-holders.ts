@@ -104,6 +104,6 @@ export function findHoldingClient(
   const [largest] = groups.toSorted((one, other) => weigh(other) - weigh(one));
   if (largest === undefined || weigh(largest) <= groups.reduce((sum, each) => sum + weigh(each), 0) / 2)
     return null;
-  // The record can be half a minute old, and must not blame a bystander for what another client has added since.
-  return weigh(largest) * PARTS[part].maxBytesPerUnit > overhead[part] / 10 ? largest : null;
+  // The record lists only the largest groups, and can be half a minute old. The rest belongs to clients that it lacks.
+  return weigh(largest) * PARTS[part].maxBytesPerUnit > overhead[part] / 3 ? largest : null;
 }

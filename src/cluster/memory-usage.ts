@@ -12,9 +12,11 @@ export interface MasterMemoryUsage {
   overhead: MemoryOverhead;
   keys: number;
   evictedKeys: number;
-  /** The replication ID, and the one before the last failover. */
+  /** The replication ID and offset, and where the previous ID ended, as at a failover. */
   replId: string | null;
+  offset: number;
   replId2: string | null;
+  previousHistoryEnd: number | null;
 }
 
 export type MemoryPart = "keys" | keyof MemoryOverhead | "unexplained";
@@ -69,7 +71,9 @@ export function getNodeMemory(status: RedisStatus): MasterMemoryUsage | null {
     keys: countKeys(status) ?? 0,
     evictedKeys: status.evictedKeys ?? 0,
     replId: status.replId,
+    offset: status.offset ?? 0,
     replId2: status.replId2 ?? null,
+    previousHistoryEnd: status.previousHistoryEnd ?? null,
   };
 }
 
@@ -121,8 +125,11 @@ export function haveKeysChanged(memory: MasterMemoryUsage, census: KeyCensusSumm
 }
 
 /** Returns true unless the master's data is known to continue the data of the census. It does not after a full restore. */
-export function hasHistoryChanged({ replId, replId2 }: MasterMemoryUsage, census: KeyCensusSummary): boolean {
-  return census.replId !== replId && (census.replId === null || census.replId !== replId2);
+export function hasHistoryChanged(memory: MasterMemoryUsage, census: KeyCensusSummary): boolean {
+  const { replId, replId2, previousHistoryEnd } = memory;
+  if (census.replId === replId) return false;
+  // A master that loads an RDB file also keeps the file's ID as its previous one, but from an earlier offset.
+  return census.replId === null || census.replId !== replId2 || (previousHistoryEnd ?? -1) < census.offset;
 }
 
 /** Returns true if the census no longer describes the master's keys. */

@@ -133,7 +133,7 @@ export type MasterActivity = z.infer<typeof MasterActivity>;
 
 /** The largest client groups of each replica and Sentinel that is close to `maxclients`. `time` is in Unix ms. */
 export const CrowdedNodes = z.array(
-  z.object({ node: z.string(), time: z.number(), clientGroups: z.array(ClientGroup) }),
+  z.object({ node: z.string(), time: z.number(), clients: z.number(), clientGroups: z.array(ClientGroup) }),
 );
 export type CrowdedNodes = z.infer<typeof CrowdedNodes>;
 

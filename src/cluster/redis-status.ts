@@ -57,6 +57,7 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     offset: isMaster ? replication.masterOffset : replication.replicaOffset,
     replId: replication.replId,
     replId2: replication.replId2,
+    previousHistoryEnd: replication.previousHistoryEnd,
     lagBytes: null,
     lagSeconds: replication.lastIoSeconds ?? replication.linkDownSeconds,
     rejectedCommands: stats.rejectedCommands,

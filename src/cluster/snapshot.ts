@@ -192,6 +192,8 @@ export interface RedisStatus extends ServerStatus {
    * The previous replication ID (`master_replid2`), all zeros if there is none. Null or absent if unknown.
    */
   replId2?: string | null;
+  /** The last offset under `replId2`, in bytes. Null or absent if there is none. */
+  previousHistoryEnd?: number | null;
   /**
    * Replication lag. `lagBytes` is the offset difference to the serving master;
    * `lagSeconds` is the time since the replica last received data.

@@ -48,6 +48,7 @@ export const KEY_CENSUS_RECORD: StateRecord<KeyCensusSummary> = {
     stopReason: z.string().nullable(),
     dataBytes: z.number(),
     replId: z.string().nullable().default(null),
+    offset: z.number().default(0),
     evictedKeys: z.number(),
     overhead: overheadSchema,
     groups: z.array(

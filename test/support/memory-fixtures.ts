@@ -76,6 +76,7 @@ export function createCensus(
     dataBytes: keyBytes,
     overhead: NO_OVERHEAD,
     replId: REPL_ID,
+    offset: 0,
     evictedKeys: 0,
     groups,
     baseline: hasBaseline

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { createActivityReport, createClientGroup } from "../../../test/support/activity-fixtures.ts";
 import { buildDefaultCluster, FIXTURE_NOW } from "../../../test/support/cluster-builder.ts";
 import {
   createCensus,
@@ -63,9 +64,9 @@ describe("the cause of MEMORY_HIGH", () => {
     expect(action).not.toContain("UNLINK");
   });
 
-  it("is a stream, whose cure mentions its pending entries", () => {
-    expect(explain(createCensus([createKeyGroup("events", 240, { type: "stream" })])).action).toContain(
-      "XACK",
+  it("is a stream, whose cure mentions its pending entries and its consumers", () => {
+    expect(explain(createCensus([createKeyGroup("events", 240, { type: "stream" })])).action).toMatch(
+      /XACK.*XGROUP DELCONSUMER/,
     );
   });
 
@@ -137,12 +138,49 @@ describe("the cause of MEMORY_HIGH", () => {
     });
   });
 
+  it("may be a slow subscriber if memory is unexplained on Valkey", () => {
+    const census = createCensus([createKeyGroup("session:*", 30)], { dataBytes: 240 * MIB });
+    const snapshot = withMemoryUsage(healthy, census, { addedBytes: 210 * MIB });
+    expect(findMemoryFinding(snapshot, { ...topology, engine: "valkey" })?.action).toContain(
+      "slow subscriber",
+    );
+  });
+
   it("is not a key from before a restore", () => {
     const census = createCensus([createKeyGroup("a:*", 240)], { replId: "before the restore" });
     expect(explain(census)).toEqual({
       cause: "240 MiB is memory that no key census explains (outdated key census of 1 second ago)",
       action: expect.stringContaining("top --census"),
     });
+  });
+
+  it.each([
+    ["a restore of an earlier backup", 999, /^240 MiB is memory that no key census explains \(outdated/],
+    ["a failover", 1_000, /^240 MiB is in `a:\*`/],
+  ])("is a counted key only if the data continues it: %s", (_, previousHistoryEnd, cause) => {
+    const census = createCensus([createKeyGroup("a:*", 240)], { replId: "previous", offset: 1_000 });
+    const snapshot = withMemoryUsage(healthy, census);
+    const nodes = snapshot.nodes.map((node) => ({ ...node, replId2: "previous", previousHistoryEnd }));
+    expect(findMemoryFinding({ ...snapshot, nodes })?.message.split("; ")[1]).toMatch(cause);
+  });
+
+  it.each([
+    [150_000, "Pub/Sub subscriptions"],
+    [1_000_000, "the subscriptions of client chat (user app, from 10.0.0.5)"],
+  ])("is a client with %i of 1,270,000 subscriptions only if those are most of them", (channels, name) => {
+    // The record lists only a few of the many hosts that hold the others.
+    const clientGroups = [
+      createClientGroup({ name: "chat", channels }),
+      createClientGroup({ name: "gateway-*", host: "10.0.0.6", channels: 4_000 }),
+    ];
+    const snapshot = withMemoryUsage(healthy, createCensus([createKeyGroup("a:*", 40)]), {
+      subscriptions: 200 * MIB,
+    });
+    const masterActivity = {
+      conditions: ["buffers" as const],
+      report: createActivityReport({ clientGroups }),
+    };
+    expect(findMemoryFinding({ ...snapshot, masterActivity })?.message).toContain(`; ${name} grew`);
   });
 
   it("has no command that lists the whole database if the names have no fixed word", () => {

@@ -21,9 +21,9 @@ it("reports the tracking table when a full node has more tracked names than keys
   expect(checkNode(0, { ...tracked, memoryBytes: 1e6 })).toEqual([]);
 });
 
-it("only mentions tracking when a full cache has more keys than tracked names", () => {
+it("does not blame the tracking table when a full cache has more keys than tracked names", () => {
   expect(checkNode(0, { ...FULL, keys: { db0: 1_000 }, trackedKeys: 300 })).toMatchObject([
-    { code: "MEMORY_HIGH", severity: "info", message: expect.stringContaining("CLIENT TRACKING") },
+    { code: "MEMORY_HIGH", severity: "info", message: expect.not.stringContaining("CLIENT TRACKING") },
   ]);
 });
 

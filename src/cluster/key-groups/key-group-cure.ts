@@ -62,9 +62,9 @@ function getJobCure({ framework, finishedShare }: JobSample): string {
 
 function describeStoppingGrowth(type: string): string {
   const stop = "stop the client that adds to this key";
-  // Reading a stream removes no entry, and trimming it does not free the pending entries of its consumer groups.
+  // Reading a stream removes no entry, and trimming it frees neither its consumers nor their pending entries.
   if (type === "stream")
-    return `${stop}, or trim it with XTRIM and make its consumers acknowledge their pending entries (XACK)`;
+    return `${stop}, or trim it with XTRIM, make its consumers acknowledge their pending entries (XACK), and remove unused consumers that have none (XGROUP DELCONSUMER)`;
   return type === "list" || type === "zset" ? `${stop}, or start its consumers` : stop;
 }
 

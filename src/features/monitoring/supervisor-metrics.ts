@@ -375,11 +375,13 @@ export class SupervisorMetrics {
     this.masterCondition.reset();
     const activity = getCurrentActivity(snapshot, snapshot.master?.node);
     if (activity === null) return;
-    const { node, clientGroups } = activity.report;
+    const { node } = activity.report;
     for (const condition of activity.conditions) {
       if (condition !== "busy" && condition !== "latency" && condition !== "clients") continue;
       const culprit = condition === "clients" ? null : findLoadCulprit(activity.report);
-      const group = (condition === "clients" ? clientGroups : culprit && getLikelyClients(culprit))?.[0];
+      const group = (
+        condition === "clients" ? listLargestGroups(snapshot, node) : culprit && getLikelyClients(culprit)
+      )?.[0];
       const labels = {
         command: culprit !== null && "command" in culprit ? culprit.command.name : "",
         cause: culprit !== null && "cause" in culprit ? LOAD_CAUSES[culprit.cause.kind].label : "",

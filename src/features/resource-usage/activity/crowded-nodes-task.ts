@@ -27,7 +27,8 @@ export function createCrowdedNodesTask(ctx: ObservingContext, pool: ConnectionPo
         redis.call("CLIENT", "LIST"),
       );
       const clientGroups = summarizeClients(String(list), []).groups.slice(0, RECORDED_GROUPS);
-      return [{ node, time: ctx.clock.now(), clientGroups }];
+      const clients = String(list).trimEnd().split("\n").length;
+      return [{ node, time: ctx.clock.now(), clients, clientGroups }];
     } catch (error) {
       if (!(error instanceof RedisError)) throw error;
       return []; // the finding then names no client

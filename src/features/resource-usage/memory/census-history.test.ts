@@ -29,7 +29,9 @@ function count(
     keys: 1_001,
     evictedKeys: 0,
     replId: "a",
+    offset: 0,
     replId2: null,
+    previousHistoryEnd: null,
   };
   return summarizeCensus({ time, durationMs: 1, node: "r", memory, isGrowing, scan }, history);
 }

@@ -87,6 +87,7 @@ export function summarizeCensus(
       dataBytes: getDataBytes(usedBytes, overhead),
       overhead,
       replId: memory.replId,
+      offset: memory.offset,
       evictedKeys: memory.evictedKeys,
       groups: groups.map((group) => ({
         ...group,
