@@ -478,6 +478,15 @@ it("renders a page once for requests that differ only in parameters that it does
   expect(getMetrics).toHaveBeenCalledTimes(2);
 });
 
+it("measures again for a request of the Memory page, instead of showing an earlier visit's master", async () => {
+  const getLiveView = vi.fn<ConsolePageModelProvider["getLiveView"]>(async () =>
+    buildPageModel({ topology, snapshot }),
+  );
+  const app = createApp("127.0.0.1", "acl", { getLiveView });
+  expect(await getStatus(app, "/memory", await logIn(app))).toBe(200);
+  expect(getLiveView).toHaveBeenCalledWith("top");
+});
+
 it("streams the page of the node that the path names, also after the handler has returned", async () => {
   const handlerReturned = Promise.withResolvers<void>();
   const app = createApp("127.0.0.1", "off", {

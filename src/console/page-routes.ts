@@ -38,7 +38,7 @@ const LIVE_PAGES: Record<string, LivePage> = {
   "/nodes": { title: "Nodes", render: renderNodeListPage },
   "/nodes/:id": { title: "Node", render: renderNodePage },
   "/metrics": { title: "Metrics", render: renderMetricsPage, query: ["range"], script: "/charts.js" },
-  "/memory": { title: "Memory and load", render: renderMemoryPage, script: "/charts.js" },
+  "/memory": { title: "Memory and load", render: renderMemoryPage, script: "/charts.js", refreshes: "top" },
   "/events": { title: "Events", render: renderEventsPage, query: ["kind", "node", "range"] },
   "/incidents": { title: "Incidents", render: renderIncidentsPage },
   "/backups": { title: "Backups", render: renderBackupsPage, refreshes: "backups" },
