@@ -183,6 +183,21 @@ describe("the cause of MEMORY_HIGH", () => {
     expect(findMemoryFinding({ ...snapshot, masterActivity })?.message).toContain(`; ${name} grew`);
   });
 
+  it.each([
+    ["celery-task-meta-*", {}, /^set Celery's ignore_result .*delete the old ones as docs/],
+    ["rq:results:*", { type: "stream" }, /^lower RQ's result_ttl .*delete the old ones as docs/],
+    [
+      "*.reply.celery.pidbox",
+      { type: "list" },
+      /^start Celery's workers with --without-mingle.*delete the old ones as docs/,
+    ],
+    ["index:*", { type: "set", keys: 1, largestKeyBytes: 240 * MIB }, /may be lost, delete it with UNLINK/],
+  ])("has a cure that frees the memory of %s, and asks for no workers", (pattern, overrides, cure) => {
+    const { action } = explain(createCensus([createKeyGroup(pattern, 240, overrides)]));
+    expect(action).toMatch(cure);
+    expect(action).not.toContain("add workers");
+  });
+
   it("has no command that lists the whole database if the names have no fixed word", () => {
     expect(explain(createCensus([createKeyGroup("*", 240)])).action).toContain(
       "SCAN 0 TYPE string COUNT 100",

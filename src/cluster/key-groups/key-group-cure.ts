@@ -10,17 +10,25 @@ const FINISHED_JOB_CURES: Record<JobSample["framework"], string> = {
   RQ: "delete the jobs in the queue's finished_job_registry and failed_job_registry, and lower result_ttl and failure_ttl",
 };
 
+const DELETE_OLD_KEYS = "delete the old ones as docs/runbooks/memory-full.md shows";
+
 /** The keys in which other frameworks keep finished work. A consumer does not drain them. */
 const FINISHED_WORK_CURES = [
   {
     pattern: "*celery-task-meta-*",
     type: "string",
-    cure: "these are results of finished Celery tasks, so set ignore_result or lower result_expires",
+    cure: `set Celery's ignore_result or lower its result_expires, because these are results of finished tasks; that affects only new results, so ${DELETE_OLD_KEYS}`,
+  },
+  {
+    // https://github.com/celery/kombu/issues/294
+    pattern: "*.reply.celery.pidbox",
+    type: "list",
+    cure: `start Celery's workers with --without-mingle, and run its inspect commands less often, because these are unread replies to control commands; they never expire, so ${DELETE_OLD_KEYS}`,
   },
   {
     pattern: "rq:results:*",
     type: "stream",
-    cure: "these are results of finished RQ jobs, so lower result_ttl and failure_ttl",
+    cure: `lower RQ's result_ttl and failure_ttl, because these are results of finished jobs; that affects only new results, so ${DELETE_OLD_KEYS}`,
   },
   {
     pattern: "dead",
@@ -47,10 +55,11 @@ export function getKeyGroupCure(group: KeyGroup): Advice {
   const stopGrowth = hasExpiringFields ? shortenTtl : describeStoppingGrowth(type);
   if (!pattern.includes("*"))
     return advise`${stopGrowth}; only if its data may be lost, delete it with ${vedette`connect-master -- -n ${database} UNLINK ${pattern}`}`;
-  if (hasDominantKey(group)) return advise`find the key's name with ${vedette`top`}; ${stopGrowth}`;
+  if (hasDominantKey(group))
+    return advise`${stopGrowth}; only if its data may be lost, delete it with UNLINK (${vedette`top`} shows its full name among the largest keys)`;
   const change = isExpiring
     ? shortenTtl
-    : "if these keys are waiting jobs, start or add workers; otherwise, make the application delete them or set a TTL, and delete the old ones as docs/runbooks/memory-full.md shows";
+    : `if these keys are waiting jobs, start or add workers; otherwise, make the application delete them or set a TTL, and ${DELETE_OLD_KEYS}`;
   return advise`${change}; ${adviseOnListing(group)}`;
 }
 
