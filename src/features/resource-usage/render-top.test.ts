@@ -8,7 +8,7 @@ import {
   withMemoryUsage,
 } from "../../../test/support/memory-fixtures.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
-import { buildMemoryReport } from "./memory/memory-report.ts";
+import { buildMemoryReport, describeCensus } from "./memory/memory-report.ts";
 import { renderTop } from "./render-top.ts";
 
 function renderFullMemory(rows: number, columns: number): string[] {
@@ -29,4 +29,11 @@ it.each([
   expect(lines.reduce((sum, line) => sum + (Math.ceil(line.length / columns) || 1), 0)).toBeLessThan(rows);
   expect(lines[0]).toMatch(/^Memory: /);
   expect(lines.at(-1)).toMatch(lastLine);
+});
+
+it("uses the singular for a census of one key", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const census = createCensus([createKeyGroup("queue:mailers", 80)], { keys: 1 });
+  const memory = buildMemoryReport(topology, withMemoryUsage(snapshot, census), []);
+  expect(describeCensus(memory, FIXTURE_NOW)).toContain("key census of 1 key on ");
 });

@@ -38,7 +38,7 @@ export async function collectTopReport(
 
 async function sampleActivity(sampler: ActivitySampler, snapshot: Snapshot, node: NodeId | null) {
   if (node === null)
-    return { activity: null, activityError: `there is no master: ${describeMissingMaster(snapshot)}` };
+    return { activity: null, activityError: `the master is unknown: ${describeMissingMaster(snapshot)}` };
   try {
     return { activity: await sampler.sample(node), activityError: null };
   } catch (error) {

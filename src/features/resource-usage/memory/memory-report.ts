@@ -106,7 +106,8 @@ export function describeMemoryUsage({
 }: {
   master: Omit<NonNullable<MemoryReport["master"]>, "parts" | "cause"> | null;
 }): string {
-  if (master === null) return "the master's memory is unknown, because it is down or accepts no connection";
+  if (master === null)
+    return "the master's memory is unknown, because it is down, accepts no connection or is not confirmed by the Sentinels";
   const { node, usedBytes, maxBytes, secondsUntilFull } = master;
   const limit =
     maxBytes === 0
@@ -125,7 +126,7 @@ export function describeCensus({ census }: MemoryReport, now: number): string {
   const reason = stopReason === null ? "" : ` (${stopReason})`;
   const growth =
     baselineTime === null ? "" : `; growth is over the ${formatRoughly(time - baselineTime)} before it`;
-  return `${kind}key census of ${formatCount(keys)} keys on ${node}, ${formatRoughly(now - time)} ago${reason}${growth}`;
+  return `${kind}key census of ${formatCount(keys)} ${keys === 1 ? "key" : "keys"} on ${node}, ${formatRoughly(now - time)} ago${reason}${growth}`;
 }
 
 /** Lists the parts of the memory with their labels, largest first. Omits those below 0.1%, except the unexplained one. */
