@@ -116,7 +116,7 @@ test-unit: | ready-test ## Development: Run only the unit and shell tests
 test-kubernetes: | ready-build ## Development: Run the Kubernetes tests in a dedicated namespace of the current kubectl context
 	@[ -n "$$TEST_KUBERNETES_IMAGE" ] || { echo 'TEST_KUBERNETES_IMAGE is not set. Run `docker build -t IMAGE .` and `docker push IMAGE`, then `make test-kubernetes TEST_KUBERNETES_IMAGE=IMAGE`.' >&2; exit 2; }
 	@$(vitest) --project kubernetes $(ARGS)
-test-hosts: needs = ansible swift valkey-9
+test-hosts: needs = ansible chromium swift valkey-9
 test-hosts: | ready-test ## Development: Run the tests on disposable Linux hosts, which needs root, or on those in TEST_HOSTS
 	@# The test hosts' network has no registry, so fill npm's cache for the test of this page.
 	-@npm install --silent --no-audit --ignore-scripts --prefix node_modules/.cache/queue-and-sessions $$(sed -n 's/^npm install --prefix \. //p' docs/getting-started/queue-and-sessions.md)

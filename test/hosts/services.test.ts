@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
 import { resolvePackageFile } from "../../src/runtimes/control-plane/package-files.ts";
 import { probeListen } from "../../src/runtimes/control-plane/processes/port-probes.ts";
+import { expectConsolePagesToWork } from "../support/console-tour.ts";
 import { getWriterTarget, HostWriters } from "../support/host-writers.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
@@ -71,6 +72,11 @@ describe.runIf(CAN_INJECT_FAULTS)("auxiliary services", () => {
     expect(await once(child, "exit")).toEqual([0, null]);
     expect(await probeListen({ host: "127.0.0.1", port })).toBeNull();
     expect(await runScriptOnHost(cluster.firstHost, `ss -Hltn sport = :${port}`)).toBe("");
+  });
+
+  it("shows every page of the console in a browser", async () => {
+    await cluster.vedette("backup");
+    await expectConsolePagesToWork(cluster.dir);
   });
 
   it("alerts about the loss of the master's host, and not about failing writes", async () => {

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import type { Address } from "../../src/cluster/snapshot.ts";
 import { runVedetteSync, spawnVedette } from "../support/cli.ts";
+import { expectConsolePagesToWork } from "../support/console-tour.ts";
 import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
 import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
@@ -207,6 +208,10 @@ describe("cluster on Kubernetes", () => {
     }
     expect(await once(consoleProcess, "exit")).toEqual([0, null]);
     expect(await isConsoleReachable()).toBe(false);
+  });
+
+  it("shows every page of the console in a browser", async () => {
+    await expectConsolePagesToWork(cluster.dir);
   });
 
   it("refuses to turn TLS off while pods run, because they could not communicate", async () => {
