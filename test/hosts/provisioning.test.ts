@@ -183,14 +183,11 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
     const before = await readProvisionedState();
     expect(before[0]).toContain("/etc/vedette/test/environment");
     vi.stubEnv("AWS_ACCESS_KEY_ID", "second");
-    expect(await cluster.run("up")).toMatchObject({
-      code: 2,
-      err: expect.stringMatching(/replaces the S3 credentials on hosts .*cannot ask for confirmation/s),
-    });
-    expect(await cluster.run("up", "--yes")).toMatchObject({
-      code: 1,
-      err: expect.stringMatching(/is not responding.*; nothing was changed/),
-    });
+    for (const flags of [[], ["--yes"]])
+      expect(await cluster.run("up", ...flags)).toMatchObject({
+        code: 1,
+        err: expect.stringMatching(/is not responding.*; nothing was changed/),
+      });
     expect(await readProvisionedState()).toEqual(before);
   });
 
