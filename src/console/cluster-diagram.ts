@@ -1,6 +1,7 @@
 import { html } from "hono/html";
 import { formatBytes } from "../base/units.ts";
 import { findServingMaster } from "../cluster/availability.ts";
+import { hasNoFreeSlot } from "../cluster/client-limits.ts";
 import { predictNextMaster } from "../cluster/failover-candidates.ts";
 import type { RedisStatus } from "../cluster/snapshot.ts";
 import { formatNodeOrAddress } from "../cluster/cluster-view.ts";
@@ -89,9 +90,12 @@ export function renderClusterDiagram(
         ${sentinels.map((sentinel) => {
           const reportedMaster =
             sentinel.master === null ? "no node" : formatNodeOrAddress(topology, sentinel.master);
-          const statusText = sentinel.up ? `reports ${reportedMaster} as master` : "unreachable";
+          const isFull = hasNoFreeSlot(sentinel);
+          const silence = isFull ? "at maxclients" : "unreachable";
+          const statusText = sentinel.up ? `reports ${reportedMaster} as master` : silence;
+          const tone = sentinel.up ? "sentinel" : isFull ? "poor" : "bad";
           return html`<li>
-            ${renderNodeBox({ node: sentinel.node, tone: sentinel.up ? "sentinel" : "bad", statusText, hostLabel: getHostLabel(sentinel), href: getHref(sentinel.node) }, unresponsive)}
+            ${renderNodeBox({ node: sentinel.node, tone, statusText, hostLabel: getHostLabel(sentinel), href: getHref(sentinel.node) }, unresponsive)}
           </li>`;
         })}
       </ul>

@@ -227,3 +227,14 @@ it("has a help page with a remediation for every finding code", async () => {
   for (const unknownCode of ["NOTHING", "../x", "constructor"])
     expect(renderFindingHelpPage(unknownCode)).toBeNull();
 });
+
+it("draws a Sentinel at maxclients as full, not as unreachable", async () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const full = { ...snapshot.sentinels[0]!, up: false, cause: "max-clients" as const };
+  const text = await renderOverview({
+    topology,
+    snapshot: { ...snapshot, sentinels: snapshot.sentinels.with(0, full) },
+  });
+  expect(text).toMatch(/>\s*at maxclients\s*</);
+  expect(text).not.toMatch(/>\s*unreachable\s*</);
+});
