@@ -1,12 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import {
-  escapeKeyName,
-  escapeName,
-  matchesPattern,
-  splitNamePattern,
-  toNamePattern,
-} from "./untrusted-names.ts";
+import { escapeKeyName, escapeName, matchesPattern, toNamePattern } from "./untrusted-names.ts";
 
 describe("toNamePattern", () => {
   it.each([
@@ -35,6 +29,8 @@ describe("toNamePattern", () => {
     ["a:b:c:d:e:f:g:h:i:j:k:l:m:n:o:p:q:r", "a:b:c:d:e:f:g:h:i:j:k:l:m:n:o:p:*"],
     ["550e8400-face-41d4-abcd-446655440000.reply.celery.pidbox", "*.reply.celery.pidbox"],
     ["celery@worker1.celery.pidbox", "*.celery.pidbox"],
+    ["ga4:8412", "ga4:*"],
+    ["feed1:8412", "feed1:*"],
     ["8412_cart", "*_cart"],
     ["user#8412#cart", "user#*#cart"],
     ["tenant=5;kind=order", "tenant=*;kind=order"],
@@ -83,10 +79,6 @@ describe("toNamePattern", () => {
       { seed: 1, numRuns: 3_000 },
     );
   });
-});
-
-it("keeps the word before an address in a key's name, which other keys can prove to be a prefix", () => {
-  expect(splitNamePattern("otp_jane@example.com")).toEqual(["otp_", "*"]);
 });
 
 describe("escapeName", () => {

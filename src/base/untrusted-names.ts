@@ -48,15 +48,17 @@ const ASCII_WORD = new RegExp(
 const OTHER_WORD = /^(?=.*\P{ASCII})(?:[\p{L}\p{M}]{4,20}|[^\p{ASCII}\p{N}]{2,3})$/u;
 /** Matches the word in `user123`. */
 const NUMBERED_WORD = /^(?![a-f]+\d)[a-z]{3,16}(?=\d+$)/;
+/** Matches a name that starts with a short prefix such as `ga4:`, `e2e:` or `feed1:`, which has no word to keep otherwise. */
+const SHORT_PREFIX = /^(?:[a-z]{1,2}|[a-f]{3,4})\d{1,2}[a-z]?:/;
 /** Short runs of letters occur in every random token, and Kubernetes ends a pod's name with five consonants. */
 const ACCIDENTAL_WORD = /^(?:[A-Za-z]{1,2}|[^aeiouy\P{Ll}\P{ASCII}]{5,})$/u;
 
 /** Values whose parts would pass for words: UUIDs, MAC addresses and URL escapes. */
 const COMPOUND_ID =
   /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\b(?:[\da-f]{2}[:-]){5}[\da-f]{2}\b|%[\da-f]{2}/gi;
-/** Captures the first word of a whole name, which is a prefix in `otp_jane@example.com`, but not in `jane_doe@example.com`. */
+/** This includes the `otp_` of `otp_jane@example.com`, which cannot be told from a first name. */
 const EMAIL_ADDRESS =
-  /(^[a-z]+[-_](?=\w))?[\p{L}\d.+_'%-]*(?:@|%40)[\p{L}\d-]+(?:(?:\.[\p{L}\d-]+)*\.(?:[a-z]{2,3}|info)\b|(?=\.))/gu;
+  /[\p{L}\d.+_'%-]*(?:@|%40)[\p{L}\d-]+(?:(?:\.[\p{L}\d-]+)*\.(?:[a-z]{2,3}|info)\b|(?=\.))/gu;
 /** Captures the end of a long name's head, which may be an address whose domain has been cut off. */
 const CUT_ADDRESS = /(?<=([\p{L}\d.+_'%@-]{0,64}))/uy;
 
@@ -68,11 +70,9 @@ const BASE64_SEPARATORS = /^[-_+/]+$/;
  * Splits a name into labels, each of which is a word or `*`, with the separators after it. Everything that does not look
  * like a word is variable: `cart:8412:items` becomes `["cart:", "*:", "items"]`. The joined labels are a glob pattern
  * that matches the name, and a pattern without `*` is the name itself.
- *
- * @param keepsAddressPrefix true if the caller compares many names, and so can tell a prefix from a first name
  */
-export function splitNamePattern(name: string, keepsAddressPrefix = true): string[] {
-  const text = maskCompoundIds(cutMiddle(name), keepsAddressPrefix);
+export function splitNamePattern(name: string): string[] {
+  const text = maskCompoundIds(cutMiddle(name));
   const labels: string[] = [];
   let length = 0;
   let isAfterBytes = false;
@@ -83,7 +83,9 @@ export function splitNamePattern(name: string, keepsAddressPrefix = true): strin
       isAfterBytes ||
       (bytes !== "" && (separators === "" || isWildcard(previous))) ||
       (isWildcard(previous) && BASE64_SEPARATORS.test(previous.slice(1)));
-    const isWord = isWordLike(token) && !(isNearRandom && ACCIDENTAL_WORD.test(token));
+    const isWord = isWordLike(token)
+      ? !(isNearRandom && ACCIDENTAL_WORD.test(token))
+      : labels.length === 0 && SHORT_PREFIX.test(text);
     const word = isWord ? token : token === "" ? "" : (NUMBERED_WORD.exec(token)?.[0] ?? "");
     length += word.length + separators.length;
     if (length > MAX_PATTERN_LENGTH || labels.length >= MAX_LABELS) {
@@ -116,9 +118,8 @@ function cutMiddle(name: string): string {
   return name.slice(0, head - address.length) + filler + name.slice(-tail);
 }
 
-function maskCompoundIds(name: string, keepsAddressPrefix: boolean): string {
-  const mask = keepsAddressPrefix ? "$1\0" : "\0";
-  return (/@|%40/.test(name) ? name.replace(EMAIL_ADDRESS, mask) : name).replace(COMPOUND_ID, "\0");
+function maskCompoundIds(name: string): string {
+  return (/@|%40/.test(name) ? name.replace(EMAIL_ADDRESS, "\0") : name).replace(COMPOUND_ID, "\0");
 }
 
 /** A token can contain, begin with or end with separators, which must not split its keys into groups. */
@@ -166,5 +167,5 @@ export function matchesPattern(pattern: string, name: string): boolean {
 
 /** Returns the fixed parts of a name, such as `cart:*:items` for `cart:8412:items`, or `worker-*` for `worker-17`. */
 export function toNamePattern(name: string): string {
-  return splitNamePattern(name, false).join("");
+  return splitNamePattern(name).join("");
 }

@@ -60,6 +60,10 @@ it("hides the start of a token that happens to look like a word", () => {
   expect(group(tokens).patterns).toEqual(["sess:*"]);
 });
 
+it("hides the first name in a lone email address", () => {
+  expect(group([createKey("jane_doe@example.com")]).patterns).toEqual(["*"]);
+});
+
 it("keeps many Base64 tokens in one group", () => {
   const toToken = (index: number) => createHash("sha1").update(String(index)).digest("base64url");
   expect(group(times(30_000, (index) => createKey(`sess:${toToken(index)}`))).patterns).toEqual(["sess:*"]);
