@@ -14,6 +14,10 @@ const MAX_PER_CALL = { keys: 250, elements: 10_000 };
 export const FIRST_KEY_COUNT = MAX_PER_CALL.elements / EXACT_ELEMENTS;
 /** An element that `MEMORY USAGE` must visit takes at least this much memory, in bytes. */
 const MIN_ELEMENT_BYTES = 32;
+/** Each command copies the name. This many bytes of it take as long as one element. */
+const NAME_BYTES_PER_ELEMENT = 25;
+/** Sampling the fields of a small hash walks through it several times. */
+const FIELD_SAMPLING_FACTOR = 5;
 
 /**
  * Measures the keys of one `SCAN` step, and returns the next cursor and one string with a record for each key. That is
@@ -45,13 +49,15 @@ for _, key in ipairs(reply[2]) do
     local name = bytes >= ${LARGE_KEY_BYTES}
       and shorten(key, ${MAX_COMPLETE_NAME_BYTES}, ${MAX_COMPLETE_NAME_BYTES}, '')
       or shorten(key, ${PATTERN_SOURCE.head}, ${PATTERN_SOURCE.tail}, '${PATTERN_SOURCE.filler}')
-    records[#records + 1] = struct.pack('<dBBsI4c0', bytes, hasTtl and 1 or 0, fieldPercent, type, #name, name)
+    records[#records + 1] = struct.pack('<dBBI4sI4c0', bytes, hasTtl and 1 or 0, fieldPercent, #key, type, #name, name)
   end
 end
 return {reply[1], table.concat(records)}`;
 
 /** A measured key, and where its name is in the reply. The middle of a long name is missing. */
 export interface ScannedKey extends MeasuredKey {
+  /** The length of the complete name. */
+  nameBytes: number;
   nameStart: number;
   nameEnd: number;
 }
@@ -70,7 +76,7 @@ export function parseKeyRecords(records: Buffer, database: number): ScannedKey[]
   for (let offset = 0; offset < records.length;) {
     const bytes = records.readDoubleLE(offset);
     const bytesWithFieldTtl = Math.round((bytes * records.readUInt8(offset + 9)) / 100);
-    const typeEnd = records.indexOf(0, offset + 10);
+    const typeEnd = records.indexOf(0, offset + 14);
     const nameStart = typeEnd + 5;
     const nameEnd = nameStart + records.readUInt32LE(typeEnd + 1);
     keys.push({
@@ -78,8 +84,9 @@ export function parseKeyRecords(records: Buffer, database: number): ScannedKey[]
       bytes,
       bytesWithoutTtl: records[offset + 8] === 1 ? 0 : bytes - bytesWithFieldTtl,
       bytesWithFieldTtl,
-      type: records.toString("latin1", offset + 10, typeEnd),
+      type: records.toString("latin1", offset + 14, typeEnd),
       name: records.toString("utf8", nameStart, nameEnd),
+      nameBytes: records.readUInt32LE(offset + 10),
       nameStart,
       nameEnd,
     });
@@ -89,10 +96,17 @@ export function parseKeyRecords(records: Buffer, database: number): ScannedKey[]
 }
 
 /** Returns how many keys the next call measures. `SCAN` returns keys in random order, so they resemble the last ones. */
-export function selectNextKeyCount(count: number, keys: readonly MeasuredKey[]): number {
+export function selectNextKeyCount(
+  count: number,
+  keys: readonly ScannedKey[],
+  hasExpiringFields: boolean,
+): number {
   let elements = 1;
-  for (const { type, bytes } of keys)
-    if (type !== "string") elements += Math.min(EXACT_ELEMENTS, bytes / MIN_ELEMENT_BYTES);
+  for (const { type, bytes, nameBytes } of keys) {
+    const factor = type === "string" ? 0 : type === "hash" && hasExpiringFields ? FIELD_SAMPLING_FACTOR : 1;
+    elements +=
+      Math.min(EXACT_ELEMENTS, (factor * bytes) / MIN_ELEMENT_BYTES) + nameBytes / NAME_BYTES_PER_ELEMENT;
+  }
   const affordable = (Math.max(1, keys.length) * MAX_PER_CALL.elements) / elements;
   return Math.ceil(Math.min(MAX_PER_CALL.keys, 1.5 * count, affordable));
 }

@@ -74,14 +74,15 @@ export async function scanKeys(redis: RedisConnection, options: KeyScanOptions):
     for (const name of Object.keys(keyCounts)) {
       const database = Number(name.slice("db".length));
       await redis.call("SELECT", database);
+      const hasFieldTtls = hasExpiringFields(info, name);
       let [cursor, count] = ["0", FIRST_KEY_COUNT];
       do {
         const startedAt = performance.now();
-        const step = await readStep(redis, buildMeasureCommand(cursor, count, hasExpiringFields(info, name)));
+        const step = await readStep(redis, buildMeasureCommand(cursor, count, hasFieldTtls));
         const keys = parseKeyRecords(step.records, database);
         for (const key of keys) addKey(key, step.records);
         await jobs.sample(redis, keys, step.records);
-        [cursor, count] = [step.cursor, selectNextKeyCount(count, keys)];
+        [cursor, count] = [step.cursor, selectNextKeyCount(count, keys, hasFieldTtls)];
         const stopReason =
           (options.mayRunOnMaster ? null : step.roleProblem) ??
           (await options.onStep({ ...totals, stepMs: performance.now() - startedAt }));
