@@ -8,9 +8,9 @@ export const RESOURCE_FINDINGS = {
     severities: ["warning", "error", "info"],
     risk: "at maxmemory, writes are rejected or keys are evicted",
     meaning:
-      "The master uses more than 90% of `maxmemory`. The message names the keys or buffers that fill it. The finding is an error if the master rejects writes, and informational if a policy that `vedette.yaml` does not set evicts any key. It is omitted if the configuration chooses an `allkeys-*` policy, as `profile: cache` does.",
+      "The master uses more than 90% of `maxmemory`. The message names the keys or the client that fill it. The finding is an error if the master rejects writes, and informational if a policy that `vedette.yaml` does not set evicts any key. It is omitted if the configuration chooses an `allkeys-*` policy, as `profile: cache` does.",
     action:
-      "Run `vedette top` to see what uses the memory, and stop its growth. To gain time, raise `redis.config.maxmemory` and run `vedette up`. If the usage stays unexplained, clear the ACL log with `vedette connect NODE -- ACL LOG RESET`.",
+      "If writes fail, first raise `redis.config.maxmemory` and run `vedette up`. Run `vedette top` to see what uses the memory, and stop its growth. If the usage stays unexplained, clear the ACL log with `vedette connect NODE -- ACL LOG RESET`.",
   },
   MEMORY_GROWING: {
     rank: 455,

@@ -118,7 +118,10 @@ describe("memory outside keys", () => {
     ];
     for (let start = 0; (await findMemoryFinding()) === null; start += 200)
       await write(getCluster(), 200, (index) => load(start + index));
-    runFirstCommand(getCluster(), await waitForFinding(/; (\S+ MiB is in )?cached scripts(?!.*, and )/));
+    const finding = await waitForFinding(/; (\S+ MiB is in )?cached scripts(?!.*, and )/);
+    const { parts, usedBytes } = (await readTop(getCluster())).master!;
+    expect(parts.scripts).toBeGreaterThan(0.7 * usedBytes);
+    runFirstCommand(getCluster(), finding);
     await waitForRelief();
   });
 });
@@ -159,10 +162,10 @@ describe("a BullMQ queue at maxmemory", () => {
     const queue = openQueue();
     await fill(queue);
     const [jobs] = (await takeCensus()).groups;
-    expect(jobs).toMatchObject({ pattern: "bull:mail:*", jobs: { framework: "BullMQ", finishedShare: 0 } });
     // The error of five samples is at least a fifth, in either direction, and depends on the server's hash seed.
     expect(jobs!.bytes / (jobs!.keys * 20_000)).toBeGreaterThan(0.99);
     expect(jobs!.bytes / (jobs!.keys * 20_000)).toBeLessThan(1.1);
+    expect(jobs).toMatchObject({ pattern: "bull:mail:*", jobs: { framework: "BullMQ", finishedShare: 0 } });
     const { action } = await waitForFinding(/`bull:mail:\*` \([\d,]+ BullMQ jobs/);
     expect(action).toMatch(/^first raise maxmemory .*; then start or add workers.*removeOnComplete/);
     const file = join(cluster.dir, "vedette.yaml");
