@@ -74,16 +74,16 @@ it("spreads the data nodes and the Sentinels over the Kubernetes nodes", async (
 });
 
 it("loses no writes during `helm upgrade` and `helm rollback`", async () => {
-  const readPolicy = async () => (await runOnMaster("CONFIG", "GET", "maxmemory-policy")).split("\n")[1];
-  const originalPolicy = await readPolicy();
+  const readSamples = async () => (await runOnMaster("CONFIG", "GET", "maxmemory-samples")).split("\n")[1];
+  const originalSamples = await readSamples();
   const reportsBefore = cluster.lostWriteCounts.length;
   const { lost, longestGapMs } = await measureWritesDuring(cluster, async () => {
-    await deployRelease("upgrade", "config.redis.config.maxmemory-policy=volatile-ttl");
+    await deployRelease("upgrade", "config.redis.config.maxmemory-samples=7");
     await cluster.waitForRollout();
-    expect(await readPolicy()).toBe("volatile-ttl");
+    expect(await readSamples()).toBe("7");
     await cluster.helm("rollback", RELEASE);
     await cluster.waitForRollout();
-    expect(await readPolicy()).toBe(originalPolicy);
+    expect(await readSamples()).toBe(originalSamples);
   });
   expect(lost).toBe(0);
   expect(cluster.lostWriteCounts.slice(reportsBefore)).toEqual([]);
