@@ -229,12 +229,11 @@ it("has a help page with a remediation for every finding code", async () => {
 });
 
 it("draws a Sentinel at maxclients as full, not as unreachable", async () => {
-  const { topology, snapshot } = buildDefaultCluster();
+  const cluster = buildDefaultCluster();
+  const { snapshot } = cluster;
   const full = { ...snapshot.sentinels[0]!, up: false, cause: "max-clients" as const };
-  const text = await renderOverview({
-    topology,
-    snapshot: { ...snapshot, sentinels: snapshot.sentinels.with(0, full) },
-  });
+  const sentinels = snapshot.sentinels.with(0, full);
+  const text = await renderOverview(cluster, { snapshot: { ...snapshot, sentinels } });
   expect(text).toMatch(/>\s*at maxclients\s*</);
   expect(text).not.toMatch(/>\s*unreachable\s*</);
 });
