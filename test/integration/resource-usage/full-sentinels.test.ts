@@ -77,7 +77,7 @@ it(
       intervalMs: 500,
       describeState: listAlerts,
     });
-    // The exporters are rejected from now on, so wait until every rule has seen that.
+    // allow-sleep: no alert may fire in the whole time that the rules need to see the rejected exporters
     await cluster.ctx.clock.sleep(10_000);
     expect((await listAlerts()).map(({ name }) => name).filter((name) => /Down|Quorum/.test(name))).toEqual(
       [],
