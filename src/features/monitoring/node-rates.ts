@@ -1,7 +1,7 @@
 import { queryNodeBatch } from "../../cluster/batch-query.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
-import { CENSUS_MARKER } from "../../cluster/census-commands.ts";
+import { CENSUS_MARKER } from "../../render/monitoring/census-commands.ts";
 import { getReplicationInfo, parseInfo } from "../../redis/info.ts";
 import { REPLICA_BACKGROUND_COMMANDS } from "../../render/monitoring/write-commands.ts";
 

@@ -1,4 +1,4 @@
-import { CENSUS_COMMANDS, CENSUS_MARKER } from "../../cluster/census-commands.ts";
+import { CENSUS_COMMANDS, CENSUS_MARKER } from "./census-commands.ts";
 import { buildCommandsRegex } from "./write-commands.ts";
 
 /** The recorded counter of the keyspace hits that no key census caused. */

@@ -1,4 +1,4 @@
-import { CENSUS_COMMANDS } from "../../cluster/census-commands.ts";
+import { CENSUS_COMMANDS } from "./census-commands.ts";
 
 /**
  * The commands that a master propagates to its replicas, as the exporter labels them. A replica counts them

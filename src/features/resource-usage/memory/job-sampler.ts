@@ -10,7 +10,7 @@ const SAMPLE_COUNT = 1_000;
  * Returns for each hash the framework whose job it is, and 1 if it has finished. The field names are those of `storeJob` and
  * `moveToFinished` in BullMQ, and of `Job.to_dict` in RQ. No value leaves the server.
  *
- * Each `MEMORY USAGE` of an existing key goes with exactly two lookups (see `cluster/census-commands.ts`).
+ * Each `MEMORY USAGE` of an existing key goes with exactly two lookups (see `render/monitoring/census-commands.ts`).
  */
 const READ_JOBS_SCRIPT = `
 local FINISHED, jobs = {finished = 1, failed = 1, stopped = 1, canceled = 1}, {}

@@ -23,7 +23,7 @@ const FIELD_SAMPLING_FACTOR = 5;
  * Measures the keys of one `SCAN` step, and returns the next cursor and one string with a record for each key. That is
  * several times faster than a reply for each command.
  *
- * Each `MEMORY USAGE` goes with exactly two lookups that hit, which the hit rate relies on (see `cluster/census-commands.ts`).
+ * Each `MEMORY USAGE` goes with exactly two lookups that hit, which the hit rate relies on (see `render/monitoring/census-commands.ts`).
  * `SCAN` returns no expired key.
  */
 const MEASURE_KEYS_SCRIPT = `
