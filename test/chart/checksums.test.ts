@@ -47,9 +47,13 @@ it.each([
 
 it.each([
   { redis: { config: { timeout: 60 } } },
-  { backup: { pointInTime: true } },
   { durability: "async" },
   { failover: { propagate: "off" } },
 ])("replaces every pod for %j, which the nodes read at their start", async (config) => {
   expect(await listChanges(config)).toEqual(["supervisor", "roleLabeler", "redis", "sentinel", "nodeFiles"]);
+});
+
+it("replaces every pod for the archive, but keeps the nodes' files, which already enable AOF timestamps", async () => {
+  const changes = await listChanges({ backup: { pointInTime: true } });
+  expect(changes).toEqual(["supervisor", "roleLabeler", "redis", "sentinel"]);
 });
