@@ -44,6 +44,7 @@ export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
     </li>`;
   });
   const open = listOpenIncidents(view.snapshot);
+  // Scripts read the three answers from the `data-` attributes, as `ok`, `failing` or `unknown`.
   return html`<section
     id="banner"
     class="banner ${isLarge ? "large" : ""}"
