@@ -59,7 +59,7 @@ function listExecutablesRunningIn(directory: string): string[] {
 
 /**
  * Starts a cluster in a new directory as an unprivileged user, then removes it as
- * docs/getting-started/uninstall.md describes.
+ * docs/getting-started/installation.md#uninstall describes.
  *
  * @param path the directories to put first on PATH
  * @param node the Node.js binary that must run the supervisor and appear in the systemd unit
