@@ -4,9 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
-import { repoRoot } from "../../repo-files.ts";
+import { findInvocations } from "../../commands-in-docs.ts";
+import { parseMarkdownPage } from "../../markdown.ts";
+import { readRepoFile, repoRoot } from "../../repo-files.ts";
 import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
-import { readPageSteps, toComparableLines } from "../../support/page-steps.ts";
+import { readPageSteps, toComparableLines, type PageStep } from "../../support/page-steps.ts";
 
 const execFile = promisify(execFileCallback);
 
@@ -18,15 +20,19 @@ vedette() { node "$REPO/dist/vedette.js" --yes "$@"; }
 make() { MAKEFLAGS= command make -f "$REPO/Makefile" YES=1 "$@"; }
 `;
 
+const createStep = (script: string, ...output: string[]): PageStep => ({
+  script,
+  expected: toComparableLines(output.join("\n")),
+});
+
 /**
- * Runs the `sh` blocks of a page in one shell, in a temporary directory and on free ports. Asserts that every
- * command succeeds, and that each `text` block appears in the output of the `sh` block before it.
+ * Runs the steps in one shell, in a temporary directory and on free ports. Asserts that every command succeeds,
+ * and that each step prints its expected lines.
  *
- * @param clusterDir the directory in which the page creates its cluster, relative to the starting directory
+ * @param clusterDir the directory in which the steps create their cluster, relative to the starting directory
  * @returns the output of all commands
  */
-async function runPage(page: string, clusterDir: string): Promise<string> {
-  const steps = readPageSteps(page);
+async function runSteps(steps: PageStep[], clusterDir: string): Promise<string> {
   const dir = mkdtempSync(join(tmpdir(), "vedette-docs-"));
   onTestFinished(async () => {
     const path = join(dir, clusterDir);
@@ -46,7 +52,7 @@ async function runPage(page: string, clusterDir: string): Promise<string> {
     cwd: dir,
     env: { ...process.env, REPO: repoRoot, NO_COLOR: "1" },
   }).catch((error: Error & { stdout: string }) => {
-    throw new Error(`a command in ${page} failed:\n${error.stdout}`, { cause: error });
+    throw new Error(`a command failed:\n${error.stdout}`, { cause: error });
   });
 
   const outputs = stdout.split(SEPARATOR);
@@ -55,15 +61,44 @@ async function runPage(page: string, clusterDir: string): Promise<string> {
   return stdout;
 }
 
-it("fails over without losing a write when the commands of the quick start are run", async () => {
-  const output = await runPage("docs/getting-started/quick-start.md", ".");
+it("fails over without losing a write when the make targets of the README are run", async () => {
+  expect(findInvocations("make", parseMarkdownPage(readRepoFile("README.md")).code)).toEqual(
+    expect.arrayContaining([["up"], ["test-failover"], ["down"]]),
+  );
+  const steps = [
+    createStep(
+      "make up",
+      "mymaster is up after 2.8 s",
+      "master redis-master 127.0.0.1:6379",
+      "├─ replica redis-slave-1 127.0.0.1:6380",
+      "└─ replica redis-slave-3 127.0.0.1:6382",
+      "sentinel redis-sentinel-1 127.0.0.1:26379",
+    ),
+    createStep(
+      "make status",
+      "mymaster writes OK, failover OK, discovery OK",
+      "master redis-master at 127.0.0.1:6379",
+      "epoch 0, quorum ok (3 of 3 Sentinels reachable, 2 needed)",
+    ),
+    createStep("./vedette connect-master -- SET greeting hello"),
+    createStep(
+      "make test-failover",
+      "master redis-master → redis-slave-2, epoch 0 → 1",
+      "✓ the cluster accepts writes again: yes",
+      "✓ nodes promoted: 1 (redis-slave-2)",
+      "✓ longest time without an acknowledged write: 0.28 s",
+    ),
+    createStep("./vedette connect-master -- GET greeting", "hello"),
+    createStep("make down"),
+  ];
+  const output = await runSteps(steps, ".");
   expect(output).toMatch(/^master redis-master → redis-slave-\d, epoch/m);
   expect(output).toMatch(/^✓ acknowledged writes lost: 0 \(0 of \d+ overall\)/m);
   expect(output).toMatch(/^mymaster stopped .* all data is kept/m);
 });
 
 it("switches over, fails over and restores a key when the commands of the tutorial are run", async () => {
-  const output = await runPage("docs/getting-started/tutorial.md", "shop");
+  const output = await runSteps(readPageSteps("docs/getting-started/tutorial.md"), "shop");
   expect(output).toMatch(/^master redis-2 at /m);
   expect(output).toMatch(/^0 acknowledged writes lost/m);
   expect(output).toMatch(/^✓ acknowledged writes lost: 0 \(0 of \d+ overall\)/m);
