@@ -119,7 +119,7 @@ test-kubernetes: | ready-build ## Development: Run the Kubernetes tests in a ded
 test-hosts: needs = ansible chromium swift valkey-9
 test-hosts: | ready-test ## Development: Run the tests on disposable Linux hosts, which needs root, or on those in TEST_HOSTS
 	@# The test hosts' network has no registry, so fill npm's cache for the test of this page.
-	-@npm install --silent --no-audit --ignore-scripts --prefix node_modules/.cache/queue-and-sessions $$(sed -n 's/^npm install --prefix \. //p' docs/getting-started/queue-and-sessions.md)
+	-@npm install --silent --no-audit --ignore-scripts --prefix node_modules/.cache/three-hosts $$(sed -n 's/^npm install --prefix \. //p' docs/getting-started/three-hosts.md)
 	@$(with_hosts) $(vitest) --project hosts $(ARGS)
 test-faults: needs = haproxy
 test-faults: | ready-test ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see CONTRIBUTING.md)

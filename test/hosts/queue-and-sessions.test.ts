@@ -23,7 +23,7 @@ import {
   SSH_CONFIG,
 } from "../support/test-hosts.ts";
 
-const PAGE = "docs/getting-started/queue-and-sessions.md";
+const PAGE = "docs/getting-started/three-hosts.md";
 const SEPARATOR = "--- end of block ---";
 const TIMEOUT_MS = 1_500_000;
 const WEBHOOK_TOKEN = "webhook-token";
