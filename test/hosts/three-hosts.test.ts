@@ -136,7 +136,7 @@ it.runIf(HAS_HOSTS)(
     expect(output).toMatch(/accepted order 2\b/);
     expect(output).not.toContain(WEBHOOK_TOKEN);
     expect(sink.received).toContainEqual(
-      expect.stringContaining("https://wiki.example.com/redis/VedetteTest.md"),
+      expect.stringMatching(/^(?=.*VedetteTest).*https:\/\/wiki\.example\.com\/redis\/README\.md/s),
     );
 
     await enableAutomaticReboots();
