@@ -14,11 +14,11 @@ import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
 import { createRunner, prepareLostCluster } from "../../support/lost-cluster.ts";
 import { digestStore } from "../../support/store-digest.ts";
 
-const GUIDE = readRepoFile("docs/guides/disaster-recovery.md");
+const GUIDES = ["backups", "recovery"].map((name) => readRepoFile(`docs/guides/${name}.md`)).join("\n");
 
-/** Returns the code blocks in one language between a heading of the guide and the next heading. */
+/** Returns the code blocks in one language between a heading of the guides and the next heading. */
 function readBlocks(heading: string, language: string): string[] {
-  const section = GUIDE.split(/^#+ /m).find((each) => each.startsWith(`${heading}\n`)) ?? "";
+  const section = GUIDES.split(/^#+ /m).find((each) => each.startsWith(`${heading}\n`)) ?? "";
   const blocks = parseMarkdownPage(section).code.filter((block) => block.language === language);
   expect(blocks, heading).not.toEqual([]);
   return blocks.map(({ text }) => text);
@@ -47,7 +47,7 @@ it(
     });
     const identity = await generateIdentity();
     const store = join(root, "store");
-    const { s3: _, ...prepared } = parse(readBlocks("Prepare", "yaml")[0]!).backup;
+    const { s3: _, ...prepared } = parse(readBlocks("Prepare for the loss of a site", "yaml")[0]!).backup;
     const backup = { ...prepared, dir: store, recipients: [await identityToRecipient(identity)] };
     /** Writes a configuration file. Other ports take the place of other hosts. */
     const createSite = async (
@@ -73,7 +73,7 @@ it(
     const runInProduction = createRunner(productionDir);
     await runInProduction("up");
     await prepareLostCluster(runInProduction);
-    await runSection("Test the restore every week", productionDir);
+    await runSection("Test a restore", productionDir);
     const production = LiveCluster.open(productionDir);
     const application = production.ctx.getAccess("application");
     const { name } = JSON.parse(await runInProduction("backup", "list", "--json")).archive.spans[0];
@@ -94,7 +94,7 @@ it(
 
     await runInProduction("clean", "--yes");
     const replacementDir = await createSite({ backup });
-    await runSection("Recover a lost cluster", replacementDir);
+    await runSection("Recover a lost site", replacementDir);
     const { ctx, topology } = LiveCluster.open(replacementDir);
     const asOldClient = { ...ctx, access: application };
     expect(

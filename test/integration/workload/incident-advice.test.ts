@@ -198,7 +198,7 @@ it("reports lost BullMQ jobs as not recovered, and the guide's code enqueues the
       expect([code, out]).toEqual([1, expect.stringMatching(/not recovered: .*\n +\d+ db0 bull:\*\n/)]);
 
       const saved = await checker.operator.run(listProcedures(out).at(1)!.commands[0]!.args!);
-      const guide = readFileSync(new URL("../../../docs/guides/lost-writes.md", import.meta.url), "utf8");
+      const guide = readFileSync(new URL("../../../docs/guides/recovery.md", import.meta.url), "utf8");
       const script = /## Enqueue lost jobs again.*?```js(.*?)```/s.exec(guide)![1]!;
       const jobs = await withQueue(await requireMaster(cluster), async (queue) => {
         await runInNewContext(`(async () => {${script}})()`, { queue, readFileSync: () => saved.out });
