@@ -5,7 +5,7 @@ import { createClientPods, PodWriter, POD_RESOURCES, POD_SECURITY_CONTEXT } from
 import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
 
 /**
- * Tests the migration from Bitnami's chart that `docs/guides/kubernetes.md` describes. Bitnami's images are
+ * Tests the migration from Bitnami's chart that `docs/guides/migration.md` describes. Bitnami's images are
  * unavailable, so the test creates equivalent pods.
  */
 

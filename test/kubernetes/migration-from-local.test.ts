@@ -7,7 +7,7 @@ import { LiveCluster } from "../support/live-cluster.ts";
 import { formatAddressList } from "../support/external-deployment.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 
-/** Tests the migration from a local-process cluster to Kubernetes, as described in `docs/guides/kubernetes.md`. */
+/** Tests the migration from a local-process cluster to Kubernetes, as described in `docs/guides/migration.md`. */
 
 /** The address at which pods can reach the test host. The test host does not need to reach their Services. */
 const TEST_HOST_ADDRESS = process.env["TEST_KUBERNETES_HERE"];

@@ -91,7 +91,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
     const [machine, before] = [await cluster.getKubernetesNode("supervisor-0"), await readClusterId()];
     await controlKubernetesNode("cut", machine);
     try {
-      // Follows the procedure in `docs/guides/kubernetes-operations.md`.
+      // Follows the procedure in `docs/guides/kubernetes.md`.
       await cluster.kubectl("cordon", machine);
       await cluster.loseDisk("state", "supervisor-0");
       const readSupervisorLog = () => cluster.kubectl("logs", "cache-supervisor-0", "-c", "supervisor");
