@@ -31,7 +31,7 @@ const TEST_DEFAULTS = {
 export interface StartOptions {
   /**
    * The content of a configuration file; see docs/reference/configuration.md. Free ports are chosen for any that it does not
-   * set.
+   * set. A test cluster always runs as local processes, without monitoring or the console.
    */
   topology?: string;
   /** The number of replicas; default 3. This and the following options override `topology`. */

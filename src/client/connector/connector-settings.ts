@@ -4,6 +4,10 @@ import type { SentinelEventAddress } from "../../redis/sentinel-events.ts";
 /**
  * The settings of `sentinelConnector`. Access to the Redis nodes is configured with the usual ioredis
  * options.
+ *
+ * Vedette's application users have the necessary permissions. In another deployment, grant `+role +info` on the data
+ * nodes, and these rules on the Sentinels: `+subscribe +info +sentinel|master +sentinel|replicas
+ * +sentinel|get-master-addr-by-name &+* &-failover-abort-slave-timeout`.
  */
 export interface SentinelSettings {
   /** The addresses of all Sentinels; the connector does not discover others. The port defaults to 26379. */

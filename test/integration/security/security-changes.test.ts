@@ -8,6 +8,7 @@ import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { listAllNodes, type ClusterNode } from "../../../src/config/topology.ts";
 import { listAuxServices } from "../../../src/config/aux-services.ts";
 import { runVedetteSync } from "../../support/cli.ts";
+import { readGuideExamples } from "../../support/client-guides.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { tryNodeCommand, sendPlaintextProbe } from "../../support/access-probes.ts";
 import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
@@ -62,26 +63,27 @@ describe("changing the security settings of a running cluster", () => {
   });
 });
 
-it("accepts a client that connects with the example code in docs/guides/security.md", async () => {
+it("accepts a client that connects with the example code in docs/guides/clients.md", async () => {
   const cluster = await LiveCluster.create("security: { auth: acl, tls: on }");
   try {
     await cluster.up();
     await cluster.waitForConvergence();
     const { name, stateDir, sentinel } = cluster.topology;
-    const [, code = ""] = /```js\n([\s\S]*?)```/.exec(readFileSync("docs/guides/security.md", "utf8")) ?? [];
+    const code = readGuideExamples().get("ioredis") ?? "";
     expect(code).toContain("enableTLSForSentinelMode");
-    const ports = sentinel.nodes.map(({ port }) => port).join(", ");
-    const snippet = code.replace("26379, 26380, 26381", ports).replace('"mymaster"', JSON.stringify(name));
+    const snippet = code
+      .replaceAll(/port: (\d+)/g, (_, port) => `port: ${sentinel.nodes[Number(port) - 26379]?.port}`)
+      .replace('"shop"', JSON.stringify(name))
+      .replaceAll("/srv/shop/.vedette/shop", stateDir);
     // Write the script into the project's `node_modules` so that it can import ioredis.
     const script = join(resolve("node_modules"), `.vedette-snippet-${process.pid}.mjs`);
     const verification =
-      'console.log(await redis.set("from", "the docs"), await redis.get("from")); redis.disconnect();';
+      'await replica.ping(); console.log(await redis.set("from", "the docs"), await redis.get("from")); redis.disconnect(); replica.disconnect();';
     writeFileSync(script, `${snippet}\n${verification}\n`);
     try {
       const env = {
         PATH: process.env["PATH"],
-        REDIS_PASSWORD_FILE: join(stateDir, "secrets", "app"),
-        REDIS_CA_FILE: join(stateDir, "tls", "ca.crt"),
+        REDIS_PASSWORD: readFileSync(join(stateDir, "secrets", "app"), "utf8").trim(),
       };
       const result = spawnSync(process.execPath, [script], { encoding: "utf8", env, timeout: 20_000 });
       expect([result.stdout, result.status], result.stderr).toEqual(["OK the docs\n", 0]);

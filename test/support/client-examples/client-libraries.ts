@@ -34,7 +34,7 @@ const STEP_TIMEOUT_MS = 600_000;
 const UNAVAILABLE_PATTERN =
   /spawn \S+ ENOENT|No module named pip|requires [Gg]o |ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ETIMEDOUT|connection broken by|dial tcp|Could not transfer artifact/;
 
-/** The tested libraries. After changing a version, update the table in docs/guides/clients.md. */
+/** The tested libraries. After changing a version, update the list in docs/guides/clients.md. */
 export const CLIENT_LIBRARIES: readonly ClientLibrary[] = [
   defineNpmLibrary("ioredis", "ioredis", "6.2.0"),
   defineNpmLibrary("node-redis", "redis", "6.4.0"),

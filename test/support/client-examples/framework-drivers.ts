@@ -22,7 +22,7 @@ const PYTHON = resolve("node_modules/.cache/celery/bin/python");
 /** The need `django` installs Django and django-redis here. */
 const DJANGO_PYTHON = resolve("node_modules/.cache/django-admin/bin/python");
 
-/** The npm packages that are not development dependencies. After changing a version, update docs/guides/frameworks.md. */
+/** The npm packages that are not development dependencies. After changing a version, update the recipe's `versions`. */
 export const FRAMEWORK_PACKAGES = [
   "socket.io@4.8.4",
   "socket.io-client@4.8.4",

@@ -14,7 +14,7 @@ const EVICTION_ADVICE = {
 interface Framework {
   name: string;
   description: string;
-  /** The versions for which the recipe holds. docs/guides/frameworks.md lists those that have run. */
+  /** The versions for which the recipe holds. */
   versions: string;
   language: "js" | "python" | "ruby";
   /** What the framework keeps in keys. */
