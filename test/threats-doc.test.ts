@@ -9,11 +9,11 @@ import {
 import { formatMarkdown } from "./markdown.ts";
 import { expectGeneratedFile } from "./generated-file.ts";
 
-const FILE = "docs/concepts/threat-model.md";
+const FILE = "test/attack/README.md";
 const TABLE_PATTERN = /<!-- threats -->[\s\S]*?<!-- end -->/;
 
 // The attack tests run every entry of `THREAT_MATRIX`, so each cell of the table is covered by a test.
-it("docs/concepts/threat-model.md shows the tested access of each attacker in each security mode", async () => {
+it("test/attack/README.md shows the tested access of each attacker in each security mode", async () => {
   const modes = Object.keys(SECURITY_MODES) as SecurityModeName[];
   const titles = ["Attacker", ...modes.map((mode) => mode.replace(/\b(?!and\b)\w+/g, "`$&`"))];
   const rows = (Object.keys(THREAT_MATRIX) as Attacker[]).map((attacker) => [

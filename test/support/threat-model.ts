@@ -20,7 +20,7 @@ export const ATTACKER_PRIVILEGES = [
 ] as const;
 export type AttackerPrivilege = (typeof ATTACKER_PRIVILEGES)[number];
 
-/** Maps each access level, as worded in `docs/concepts/threat-model.md`, to the privileges that it includes. */
+/** Maps each access level, as worded in `test/attack/README.md`, to the privileges that it includes. */
 export const ACCESS_LEVELS = {
   "no access": [],
   "metrics only": ["read metrics"],
@@ -37,7 +37,7 @@ const forAllModes = (level: AccessLevel): Record<SecurityModeName, AccessLevel> 
 });
 
 /**
- * The access level that each attacker gains in each security mode. `docs/concepts/threat-model.md` contains the
+ * The access level that each attacker gains in each security mode. `test/attack/README.md` contains the
  * same table, and `test/attack/threats.test.ts` runs each attack. The order matters: the last attack leaves the
  * cluster compromised.
  */
