@@ -6,7 +6,7 @@ import { CAN_INJECT_FAULTS, controlHost, HOST_NAMES, runScriptOnHost } from "../
 /** Returns the arguments of each command in the runbook's code blocks, for a surviving host. */
 function readRunbookCommands(survivor: string): string[][] {
   const runbook = readFileSync("docs/runbooks/replace-a-host.md", "utf8");
-  const section = runbook.split("#### Two of three hosts are lost")[1]?.split("\n#")[0] ?? "";
+  const section = runbook.split("### Two of three hosts are lost")[1]?.split("\n#")[0] ?? "";
   return [...section.matchAll(/^ +vedette (.*)$/gm)].map(([, args = ""]) =>
     args.replace("db1", survivor).split(" "),
   );
