@@ -304,7 +304,7 @@ metrics:
   # -- The same as `monitoring.alerts` in `vedette.yaml`, such as
   # `{ RedisLowHitRate: off, RedisMemoryHigh: { threshold: 0.8, for: 10m } }`.
   alerts: {}
-  # -- The base URL at which you publish `docs/runbooks`. By default, alerts link to their description in Prometheus.
+  # -- The URL of `runbooks/` in your published copy of `docs/`. By default, alerts link to their description in Prometheus.
   runbooks: ""
   # -- The port of the exporters.
   exporterPort: 9121

@@ -76,7 +76,7 @@ groups:
         annotations:
           summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, namespace=%q, instance=%q} > 0" $labels.cluster $labels.namespace $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
           description: The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisWritesFailing.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/master-down.md
       - alert: RedisEndpointFailing
         expr: |-
           group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette", cluster="mymaster"})
@@ -88,7 +88,7 @@ groups:
         annotations:
           summary: 'Some clients of {{ $labels.cluster }} cannot write{{ with printf "vedette_endpoint_failure{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}: {{ . | first | label "kind" }} {{ . | first | label "address" }} {{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ if not $labels.node }}{{ with printf "vedette_node_full{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}{{ end }}{{ else }}does not serve them{{ end }}{{ end }}{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
           description: The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEndpointFailing.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/master-down.md#one-address-fails
       - alert: RedisNoMaster
         expr: |-
           group by (cluster, namespace) (up{job="redis", cluster="mymaster"})
@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} has no master and does not accept writes"
           description: No reachable node reports the master role, and the Sentinels have not promoted a replica. Run `vedette status` to see what prevents the failover.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNoMaster.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/master-down.md
       - alert: RedisMultipleMasters
         expr: |-
           count by (cluster, namespace) (redis_instance_info{job="redis", role="master", cluster="mymaster"}) > 1
@@ -113,7 +113,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} has {{ $value }} masters: writes to all but one of them will be lost"
           description: More than one node has reported the master role for longer than a failover takes. The Sentinels demote the old master as soon as they can reach it. Run `vedette sentinel-status`.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMultipleMasters.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/split-brain.md
       - alert: RedisSentinelQuorumLost
         expr: |-
           max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="mymaster"}) == 0
@@ -127,7 +127,7 @@ groups:
         annotations:
           summary: "failover of {{ $labels.cluster }} is unavailable: the Sentinels have lost quorum"
           description: Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette status` to see which Sentinels to start or restart.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelQuorumLost.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/no-quorum.md
       - alert: RedisSentinelsDisagree
         expr: |-
           count by (cluster, namespace) (count by (cluster, namespace, master_address) (redis_sentinel_master_status{job="redis-sentinel", cluster="mymaster"})) > 1
@@ -139,7 +139,7 @@ groups:
         annotations:
           summary: the Sentinels of {{ $labels.cluster }} report {{ $value }} different masters
           description: Clients that query different Sentinels write to different nodes. This is normal for a short time during a master change. If it persists, run `vedette sentinel-status`.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelsDisagree.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/split-brain.md
       - alert: RedisPersistenceFailing
         expr: |-
           redis_rdb_last_bgsave_status{job="redis", cluster="mymaster"} == 0
@@ -154,7 +154,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to disk"
           description: The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisPersistenceFailing.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/disk-full.md
       - alert: RedisHostDown
         expr: |-
           group by (cluster, namespace, host) (up{job="vedette", host!="", cluster="mymaster"} == 0
@@ -167,7 +167,7 @@ groups:
         annotations:
           summary: host {{ $labels.host }} of {{ $labels.cluster }} is not responding
           description: The host is down or cut off from the network. If it ran the master, a replica should have been promoted. Run `vedette status`, and bring the host back or replace it before a second host fails.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisHostDown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/replace-a-host.md
       - alert: RedisNodeDown
         expr: |-
           redis:node_up{job="redis", cluster="mymaster"} == 0
@@ -181,7 +181,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
           description: The node is down, frozen or unreachable. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNodeDown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/node-down.md
       - alert: RedisSentinelDown
         expr: |-
           redis:node_up{job="redis-sentinel", cluster="mymaster"} == 0
@@ -195,7 +195,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
           description: One fewer Sentinel is available for the failover quorum. Run `vedette status` and follow its advice before a second Sentinel fails.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelDown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/no-quorum.md
       - alert: RedisExporterDown
         expr: |-
           up{job=~"redis|redis-sentinel", cluster="mymaster"} == 0 unless on (cluster, namespace, instance) redis:node_up{cluster="mymaster"} == 0
@@ -206,7 +206,7 @@ groups:
         annotations:
           summary: the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) is not responding
           description: The node's metrics are missing until its exporter is back. Check `vedette status`, and run `vedette up` to start the missing processes.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisExporterDown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/monitoring-down.md
       - alert: RedisReplicaLinkDown
         expr: |-
           redis_master_link_up{job="redis", cluster="mymaster"} == 0
@@ -219,7 +219,7 @@ groups:
         annotations:
           summary: replica {{ $labels.instance }} of {{ $labels.cluster }} is disconnected from its master
           description: The replica serves stale data and cannot be promoted. Run `vedette logs NODE` to see why it does not sync. Common causes are a wrong password, a network problem, a full disk, or a replication backlog on the master that is too small.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaLinkDown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/replica-not-syncing.md
       - alert: RedisReplicasMissing
         expr: |-
           (redis_connected_slaves{job="redis", cluster="mymaster"} < on (cluster, namespace) group_left () cluster:redis_replicas:desired{cluster="mymaster"})
@@ -232,7 +232,7 @@ groups:
         annotations:
           summary: the master of {{ $labels.cluster }} has only {{ $value }} connected replicas
           description: Fewer replicas are connected to the master than should be running. A disconnected replica has no measurable lag, so this alert fires instead of the replication lag alert.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicasMissing.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/replica-not-syncing.md
       - alert: RedisReplicationLag
         expr: |-
           redis:replication_lag_bytes{cluster="mymaster"} > 10000000
@@ -245,7 +245,7 @@ groups:
         annotations:
           summary: "{{ $labels.replica }} of {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind its master"
           description: If the master fails now, this much data could be lost. Writes arrive faster than the network or the replica's disk can handle them.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicationLag.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/replica-not-syncing.md#a-replica-lags
       - alert: RedisReplicaUnresponsive
         expr: |-
           redis:replication_lag_seconds{cluster="mymaster"} > 10
@@ -258,7 +258,7 @@ groups:
         annotations:
           summary: "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged replication for {{ $value | humanizeDuration }}"
           description: The replica is connected but sends no acknowledgments. Either it is blocked (swapping, a slow disk, a long-running script) or the network is dropping packets.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaUnresponsive.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/replica-not-syncing.md#a-replica-lags
       - alert: RedisFullResyncs
         expr: |-
           increase(redis_replica_resyncs_full{job="redis", cluster="mymaster"}[15m]) > 2 * 3
@@ -270,7 +270,7 @@ groups:
         annotations:
           summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly need a full resync
           description: Replicas lose their connection to the master, and the writes they missed are no longer in the replication backlog. Increase `repl-backlog-size`. If the log mentions the output buffer limit, also increase `client-output-buffer-limit replica`.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFullResyncs.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/replica-not-syncing.md#replicas-resync-repeatedly
       - alert: RedisReplicaLinkFlapping
         expr: |-
           increase(redis_replica_partial_resync_accepted{job="redis", cluster="mymaster"}[15m]) > 2 * 3
@@ -282,7 +282,7 @@ groups:
         annotations:
           summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly lose their replication link
           description: The replicas catch up each time, so status checks show no problem, but a failover during a disconnect loses writes. The network or a host is failing intermittently. The replicas' logs show when the link was lost.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaLinkFlapping.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/replica-not-syncing.md#replicas-resync-repeatedly
       - alert: RedisSentinelPeersLost
         expr: |-
           redis_sentinel_master_ok_sentinels{job="redis-sentinel", cluster="mymaster"}
@@ -295,7 +295,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} can reach only {{ $value }} Sentinels"
           description: The count includes this Sentinel. The other Sentinels are down, or this one cannot reach them. Run `vedette sentinel-status`.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelPeersLost.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/no-quorum.md
       - alert: RedisMemoryHigh
         expr: |-
           redis:memory_used:ratio{cluster="mymaster"} > 0.9
@@ -307,7 +307,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
           description: At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what uses the memory, and what to do.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMemoryHigh.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/memory-full.md
       - alert: RedisMemoryFillingUp
         expr: |-
           min by (cluster, namespace) (vedette_memory_until_full_seconds{job="vedette", cluster="mymaster"}) < 14400
@@ -319,7 +319,7 @@ groups:
         annotations:
           summary: the memory of {{ $labels.cluster }} will be full in {{ $value | humanizeDuration }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}
           description: The master's memory grows steadily. At maxmemory, it evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what grows, and what to do.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMemoryFillingUp.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/memory-full.md
       - alert: RedisEvicting
         expr: |-
           rate(redis_evicted_keys_total{job="redis", cluster="mymaster"}[5m]) > 0
@@ -331,7 +331,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q, namespace=%q}" $labels.cluster $labels.namespace | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
           description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss: run `vedette top` to see what uses the memory. For a cache, it is expected: set `profile: cache`, which disables this alert."
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEvicting.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/memory-full.md
       - alert: RedisLowHitRate
         expr: |-
           redis:keyspace_hits:ratio_rate5m{cluster="mymaster"} < 0.8 and redis:keyspace_lookups:rate5m{cluster="mymaster"} > 10
@@ -344,7 +344,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} has a hit rate of {{ $value | humanizePercentage }}"
           description: "The cache is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second, and on a node that never evicts keys, as with `profile: store`."
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisLowHitRate.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/memory-full.md#the-hit-rate-is-low
       - alert: RedisMainThreadBusy
         expr: |-
           group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="busy", cluster="mymaster"})
@@ -356,7 +356,7 @@ groups:
         annotations:
           summary: the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "busy" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
           description: The master runs one command at a time and has almost no capacity left, so all clients wait. A failover does not help. Run `vedette status` to see the cause and how to find its client.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMainThreadBusy.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/overload.md
       - alert: RedisLatencyHigh
         expr: |-
           group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="latency", cluster="mymaster"})
@@ -368,7 +368,7 @@ groups:
         annotations:
           summary: requests to {{ $labels.node }} in {{ $labels.cluster }} are slow{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.node "latency" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
           description: Requests wait behind other work on the master's main thread. Run `vedette status` to see the cause and how to find its client.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisLatencyHigh.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/overload.md
       - alert: RedisClientsHigh
         expr: |-
           max by (cluster, namespace, instance) (redis_connected_clients{job="redis", cluster="mymaster"})
@@ -382,7 +382,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
           description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsHigh.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/overload.md
       - alert: RedisClientsRejected
         expr: |-
           increase(redis_rejected_connections_total{job="redis", cluster="mymaster"}[5m]) > 0
@@ -394,7 +394,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} of {{ $labels.cluster }} has recently rejected connections{{ with printf "vedette_master_condition{cluster=%q, namespace=%q, node=%q, condition=%q}" $labels.cluster $labels.namespace $labels.instance "clients" | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "cause" }}; the top cause is {{ . }}{{ end }}{{ with . | first | label "client" }}; the largest client is {{ . }}{{ end }}{{ end }}'
           description: The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and the supervisor reports CLIENT_LIMIT_REACHED instead.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsRejected.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/overload.md
       - alert: RedisFailoverHappened
         expr: |-
           max by (cluster, namespace) (sum by (cluster, namespace, host) (increase(vedette_failovers_total{job="vedette", cluster="mymaster"}[10m]))) > 0
@@ -408,7 +408,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} had an unplanned failover"
           description: The previous master failed and the Sentinels promoted a replica. No action is needed to restore service. Run `vedette history` to find the cause.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFailoverHappened.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/failovers.md
       - alert: RedisFailoverStorm
         expr: |-
           round(max by (cluster, namespace) (sum by (cluster, namespace, host) (increase(vedette_failovers_total{job="vedette", cluster="mymaster"}[1h])))) >= 3
@@ -419,7 +419,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} has failed over {{ $value }} times"
           description: Each failover briefly interrupts clients and can lose writes. The hosts may be overloaded, the network may be unstable, or the Sentinel down-after timeout may be too short for this environment.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFailoverStorm.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/failovers.md
       - alert: RedisNodeRestarted
         expr: |-
           redis_uptime_in_seconds{cluster="mymaster"} < 300
@@ -429,7 +429,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} was restarted"
           description: The node's process exited and was started again. Run `vedette history` to see why it exited and what started it.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNodeRestarted.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/node-down.md
       - alert: VedetteWritesDropped
         expr: |-
           max by (cluster, namespace, id, kind, node, amount) (vedette_incident{job="vedette", kind="lost-writes", cluster="mymaster"}) > 0
@@ -440,7 +440,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} lost writes that {{ $labels.node }} had{{ with $labels.amount }}: {{ . }}{{ end }}"
           description: The node had writes that the new master never received. Run `vedette history --incidents` for the command that examines them. Not every write can be recovered. The alert fires until you acknowledge the incident.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteWritesDropped.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/lost-data.md
       - alert: VedetteKeyCountDrop
         expr: |-
           max by (cluster, namespace, id, amount) (vedette_incident{job="vedette", kind="mass-deletion", cluster="mymaster"}) > 0
@@ -451,7 +451,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.amount }} disappeared since the last backup"
           description: Most keys of a database were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. Run `vedette history --incidents` for the command that recovers them. The backup that has the keys is pinned until you acknowledge the incident.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteKeyCountDrop.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/lost-data.md
       - alert: VedetteBackupFailed
         expr: |-
           max by (cluster, namespace) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED", cluster="mymaster"} > 0 or vedette_incident{job="vedette", kind="archive-damage", cluster="mymaster"} > 0)
@@ -463,7 +463,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore test is failing, or the newest backup or a file of the archive is missing or damaged"
           description: A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupFailed.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/backup-failed.md
       - alert: VedetteBackupOld
         expr: |-
           time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="mymaster"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="mymaster"})
@@ -475,7 +475,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} has no recent successful backup"
           description: The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupOld.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/backup-failed.md
       - alert: VedetteMemoryLow
         expr: |-
           min by (cluster, namespace, host) (vedette_host_memory_available_bytes{job="vedette", cluster="mymaster"}
@@ -488,7 +488,7 @@ groups:
         annotations:
           summary: the host {{ with $labels.host }}{{ . }} {{ end }}of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available
           description: When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `top -o %MEM` on the host to see the memory usage of each process. The cause may be a process outside the cluster.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteMemoryLow.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/memory-full.md#the-host-is-out-of-memory
       - alert: VedetteCertificateExpires
         expr: |-
           max by (cluster, namespace, node) (vedette_findings{job="vedette", code=~"CERTIFICATE_EXPIRES|CERTIFICATE_RENEWAL_FAILED", cluster="mymaster"}) > 0
@@ -500,7 +500,7 @@ groups:
         annotations:
           summary: "{{ with $labels.node }}the certificate of {{ . }} in {{ $labels.cluster }} expires soon{{ else }}the certificates of {{ $labels.cluster }} were not renewed{{ end }}"
           description: After a certificate expires, clients, replicas and Sentinels can no longer connect. Run `vedette status` for the cause, and `vedette certs renew` to renew the certificates while the cluster is running.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteCertificateExpires.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/rotate-secrets.md#a-certificate-expires
       - alert: VedetteAlertsUndelivered
         expr: |-
           max by (cluster, namespace) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED", cluster="mymaster"}) > 0
@@ -511,7 +511,7 @@ groups:
         annotations:
           summary: alerts for {{ $labels.cluster }} are not reaching all receivers
           description: Alertmanager could not deliver a notification. Run `vedette status` to see the receiver and the error, and `vedette alerts --test` to test all receivers.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteAlertsUndelivered.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/monitoring-down.md
       - alert: VedetteSupervisorDown
         expr: up{job="vedette", cluster="mymaster"} == 0
         for: 1m
@@ -520,7 +520,7 @@ groups:
         annotations:
           summary: the supervisor of {{ $labels.cluster }}{{ with $labels.host }} on {{ . }}{{ end }} is not responding
           description: The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteSupervisorDown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/monitoring-down.md
       - alert: VedetteFindingError
         expr: |-
           max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error", cluster="mymaster"}) > 0
@@ -532,7 +532,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.code }} {{ $labels.node }}"
           description: The supervisor reports a finding with severity error. Run `vedette status` to see the details and how to fix it.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteFindingError.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/README.md
       - alert: VedetteLossUnknown
         expr: |-
           max by (cluster, namespace, id) (vedette_incident_notice{job="vedette", cluster="mymaster"}) > 0
@@ -544,7 +544,7 @@ groups:
         annotations:
           summary: '{{ $labels.cluster }}: {{ with printf "vedette_incident_notice{cluster=%q, namespace=%q, id=%q}" $labels.cluster $labels.namespace $labels.id | query }}{{ . | first | label "text" }}{{ else }}it is unknown whether writes were lost{{ end }}'
           description: Nothing proves a loss, or rules one out. Run `vedette history --incidents` for the current evidence. This notification is sent once, and needs no acknowledgment.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteLossUnknown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/lost-data.md
       - alert: VedetteNodeStopped
         expr: max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", cluster="mymaster"}) == 0
         for: 1m
@@ -553,7 +553,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} in {{ $labels.cluster }} was stopped by an operator"
           description: This alert does not page. The node stays stopped until you run `vedette start NODE` or `vedette up`. Until then, the cluster tolerates fewer failures.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteNodeStopped.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/failovers.md#planned-events
       - alert: VedetteMasterMoved
         expr: max by (cluster, namespace, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover", cluster="mymaster"}) < 600
         labels:
@@ -561,7 +561,7 @@ groups:
         annotations:
           summary: an operator moved the master of {{ $labels.cluster }} from {{ $labels.from }} to {{ $labels.to }}
           description: An operator ran a switchover or stopped the master node. Run `vedette history` to see all master changes and who requested them.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteMasterMoved.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/failovers.md#planned-events
   - name: vedette-test
     rules:
       - alert: VedetteTest
@@ -571,4 +571,4 @@ groups:
         annotations:
           summary: "test alert for {{ $labels.cluster }}: alert delivery works"
           description: An operator ran `vedette alerts --test`. No action is required.
-          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteTest.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/README.md

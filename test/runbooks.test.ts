@@ -1,31 +1,19 @@
 import { posix } from "node:path";
-import prettyMs from "pretty-ms";
 import { describe, expect, it, test } from "vitest";
+import GithubSlugger from "github-slugger";
+import { ALERT_RUNBOOKS } from "../src/render/monitoring/alert-runbooks.ts";
 import { TEST_ALERT_NAME } from "../src/render/monitoring/alertmanager-config.ts";
 import { renderPrometheusRules } from "../src/render/monitoring/prometheus-config.ts";
-import { ALERT_DEFAULTS, ALERT_NAMES } from "../src/config/settings/alert-defaults.ts";
+import { ALERT_NAMES } from "../src/config/settings/alert-defaults.ts";
 import { parseTopology } from "../src/config/load-topology.ts";
 import { findInvocations } from "./commands-in-docs.ts";
 import { parseMarkdownPage } from "./markdown.ts";
 import { repoFiles, readRepoFile } from "./repo-files.ts";
 
 const RUNBOOK_DIR = "docs/runbooks";
-const INCIDENTS = [
-  "master-down",
-  "no-quorum",
-  "split-brain",
-  "replica-not-syncing",
-  "memory-full",
-  "overload",
-  "disk-full",
-  "missing-disk",
-  "restore",
-  "lost-sentinel",
-  "rotate-secrets",
-  "replace-a-host",
-];
+const ALL_ALERTS = [...ALERT_NAMES, TEST_ALERT_NAME] as const;
 /** The sections of every runbook, in the order in which an on-call engineer needs them. */
-const SECTIONS = ["Meaning", "Impact", "Diagnosis", "Mitigation", "Verification"];
+const SECTIONS = ["Diagnosis", "Mitigation", "Verification"];
 
 const runbookNames = repoFiles
   .filter((path) => posix.dirname(path) === RUNBOOK_DIR && path.endsWith(".md"))
@@ -51,9 +39,26 @@ function parseSections(page: string): Map<string, string> {
   );
 }
 
+/** Returns the text from the heading with this anchor to the next heading; without an anchor, the opening lines. */
+function findLinkedText(page: string, anchor: string | undefined): string | undefined {
+  const parts = page.split(/^#{2,} /m);
+  if (anchor === undefined) return parts[0];
+  const slugger = new GithubSlugger();
+  return parts.slice(1).find((part) => slugger.slug(part.slice(0, part.indexOf("\n"))) === anchor);
+}
+
 describe("runbooks", () => {
-  it("has exactly one page for each alert and each incident", () => {
-    expect([...runbookNames].sort()).toEqual([...ALERT_NAMES, TEST_ALERT_NAME, ...INCIDENTS].sort());
+  test.each(ALL_ALERTS)("%s leads to a page and a heading that name it", (alert) => {
+    const [file, anchor] = ALERT_RUNBOOKS[alert].split("#");
+    const page = readRepoFile(`${RUNBOOK_DIR}/${file}`);
+    expect(findLinkedText(page, undefined)).toContain(`\`${alert}\``);
+    expect(findLinkedText(page, anchor)).toContain(`\`${alert}\``);
+  });
+
+  test.each(runbookNames)("%s opens with exactly the alerts that lead to it", (name) => {
+    const named = findLinkedText(readRunbook(name), undefined)?.match(/(?<=`)(?:Redis|Vedette)\w+(?=`)/g);
+    const leading = ALL_ALERTS.filter((alert) => ALERT_RUNBOOKS[alert].startsWith(`${name}.md`));
+    expect(new Set(named)).toEqual(new Set(leading));
   });
 
   it("links to every runbook from the index", () => {
@@ -62,14 +67,14 @@ describe("runbooks", () => {
   });
 
   it.each([
-    ["", "http://127.0.0.1:9092/user/runbooks/NAME.md"],
-    ["monitoring: { runbooks: https://wiki.example.com/redis/ }", "https://wiki.example.com/redis/NAME.md"],
+    ["", "http://127.0.0.1:9092/user/runbooks/PATH"],
+    ["monitoring: { runbooks: https://wiki.example.com/redis/ }", "https://wiki.example.com/redis/PATH"],
     ["monitoring: { prometheus: off }", "{{ $externalURL }}/alerts?search=NAME"],
   ])("gives every alert an absolute runbook URL with the configuration '%s'", (text, url) => {
     const { topology, monitoring } = parseMonitoredTopology(text);
     const matches = renderPrometheusRules(topology, monitoring).matchAll(/runbook_url: "?([^"\n]+)/g);
     expect([...matches].map(([, link]) => link)).toEqual(
-      [...ALERT_NAMES, TEST_ALERT_NAME].map((name) => url.replace("NAME", name)),
+      ALL_ALERTS.map((name) => url.replace("NAME", name).replace("PATH", ALERT_RUNBOOKS[name])),
     );
   });
 
@@ -84,20 +89,12 @@ describe("runbooks", () => {
   test.each(runbookNames)("%s has one title and the required sections in order", (name) => {
     const { headings } = parseMarkdownPage(readRunbook(name));
     expect(headings.filter(({ level }) => level === 2).map(({ text }) => text)).toEqual(SECTIONS);
-    const title = headings.filter(({ level }) => level === 1).map(({ text }) => text);
-    expect(title).toHaveLength(1);
-    if (!INCIDENTS.includes(name)) expect(title).toEqual([name]);
+    expect(headings.filter(({ level }) => level === 1)).toHaveLength(1);
   });
 
   test.each(runbookNames)("%s has a vedette command under Diagnosis", (name) => {
     const { code } = parseMarkdownPage(parseSections(readRunbook(name)).get("Diagnosis") ?? "");
     const shellBlocks = code.filter(({ language }) => language === "sh");
     expect(findInvocations("vedette", shellBlocks)).not.toEqual([]);
-  });
-
-  test.each(ALERT_NAMES)("%s states the alert's default severity and delay", (name) => {
-    const { severity, forMs } = ALERT_DEFAULTS[name];
-    const delay = forMs === 0 ? "immediately" : `after ${prettyMs(forMs, { verbose: true })}`;
-    expect(readRunbook(name)).toContain(`Severity: ${severity}. Fires ${delay}.`);
   });
 });

@@ -644,6 +644,49 @@ testAlert:
     summary: "test alert for {{ $labels.cluster }}: alert delivery works"
     description: An operator ran `vedette alerts --test`. No action is required.
     runbook_url: "{{ $externalURL }}/alerts?search=VedetteTest"
+runbooks:
+  RedisWritesFailing: master-down.md
+  RedisEndpointFailing: master-down.md#one-address-fails
+  RedisNoMaster: master-down.md
+  RedisMultipleMasters: split-brain.md
+  RedisSentinelQuorumLost: no-quorum.md
+  RedisSentinelsDisagree: split-brain.md
+  RedisPersistenceFailing: disk-full.md
+  RedisHostDown: replace-a-host.md
+  RedisNodeDown: node-down.md
+  RedisSentinelDown: no-quorum.md
+  RedisExporterDown: monitoring-down.md
+  RedisReplicaLinkDown: replica-not-syncing.md
+  RedisReplicasMissing: replica-not-syncing.md
+  RedisReplicationLag: replica-not-syncing.md#a-replica-lags
+  RedisReplicaUnresponsive: replica-not-syncing.md#a-replica-lags
+  RedisFullResyncs: replica-not-syncing.md#replicas-resync-repeatedly
+  RedisReplicaLinkFlapping: replica-not-syncing.md#replicas-resync-repeatedly
+  RedisSentinelPeersLost: no-quorum.md
+  RedisMemoryHigh: memory-full.md
+  RedisMemoryFillingUp: memory-full.md
+  RedisEvicting: memory-full.md
+  RedisLowHitRate: memory-full.md#the-hit-rate-is-low
+  RedisMainThreadBusy: overload.md
+  RedisLatencyHigh: overload.md
+  RedisClientsHigh: overload.md
+  RedisClientsRejected: overload.md
+  RedisFailoverHappened: failovers.md
+  RedisFailoverStorm: failovers.md
+  RedisNodeRestarted: node-down.md
+  VedetteWritesDropped: lost-data.md
+  VedetteKeyCountDrop: lost-data.md
+  VedetteBackupFailed: backup-failed.md
+  VedetteBackupOld: backup-failed.md
+  VedetteMemoryLow: memory-full.md#the-host-is-out-of-memory
+  VedetteCertificateExpires: rotate-secrets.md#a-certificate-expires
+  VedetteAlertsUndelivered: monitoring-down.md
+  VedetteSupervisorDown: monitoring-down.md
+  VedetteFindingError: README.md
+  VedetteLossUnknown: lost-data.md
+  VedetteNodeStopped: failovers.md#planned-events
+  VedetteMasterMoved: failovers.md#planned-events
+  VedetteTest: README.md
 inhibitRules:
   - sourceMatch:
       - name: alertname

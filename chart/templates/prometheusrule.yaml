@@ -28,7 +28,7 @@ Applies `metrics.alerts` and the cluster's size to the rules in files/alerts.yam
 {{- end }}
 {{- range append $rules $file.testAlert }}
 {{- if and .alert $.Values.metrics.runbooks }}
-{{- $_ := set .annotations "runbook_url" (printf "%s/%s.md" (regexReplaceAll "/+$" $.Values.metrics.runbooks "") .alert) }}
+{{- $_ := set .annotations "runbook_url" (printf "%s/%s" (regexReplaceAll "/+$" $.Values.metrics.runbooks "") (get $file.runbooks .alert)) }}
 {{- end }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1

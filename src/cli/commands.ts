@@ -311,7 +311,7 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
       ["--production", "write a complete file for Linux hosts or Kubernetes, and ask for the values below"],
       ["--name <name>", "with --production: the cluster's name"],
       ["--size <name>", "with --production: dev (256mb), small (1gb), medium (4gb) or large (16gb)"],
-      ["--runbooks <url>", "with --production: the URL at which you publish docs/runbooks"],
+      ["--runbooks <url>", "with --production: the URL of runbooks/ in your published copy of docs/"],
       ["--hosts <destinations>", "with --production on hosts: the SSH destinations, separated by commas"],
       ["--webhook-file <file>", "with --production on hosts: a file with the URL that receives alerts"],
       ["--image <image>", "with --production on Kubernetes: the Vedette image"],

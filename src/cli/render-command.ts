@@ -13,7 +13,7 @@ import { advise, setting, vedette } from "../base/remedy.ts";
 import { isIpAddress } from "../config/names-and-addresses.ts";
 import { ComposeProject } from "../runtimes/docker/compose-project.ts";
 import { ensureSecrets, readSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
-import { readRunbooks, readStandaloneScript } from "../runtimes/control-plane/package-files.ts";
+import { readManualPages, readStandaloneScript } from "../runtimes/control-plane/package-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable, readStateDirMarker } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/control-plane/reserved-path.ts";
@@ -81,7 +81,7 @@ async function writeComposeFiles(topology: Topology, invocation: Invocation): Pr
   const passwordFile = getMountedPasswordPath(topology, dir);
   const files = await renderDockerFiles(topology, {
     script,
-    runbooks: readRunbooks(),
+    manualPages: readManualPages(),
     passwordFile,
     dir,
     supervisorHost: null,

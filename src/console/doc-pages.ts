@@ -12,7 +12,7 @@ import { getPackageDocsDir } from "../runtimes/control-plane/package-files.ts";
 /** A page below `docs/`. The pattern allows no `..`. */
 const DOC_PATH_PATTERN = /^(?:[\w-]+\/)*[\w-]+\.md$/;
 
-/** Renders a page such as `runbooks/RedisNodeDown.md`. Returns null if it is not installed. */
+/** Renders a page such as `runbooks/node-down.md`. Returns null if it is not installed. */
 export function renderDocPage(path: string): Html | null {
   const markdown = DOC_PATH_PATTERN.test(path) ? tryReadText(join(getPackageDocsDir(), path)) : null;
   if (markdown === null) return null;
@@ -41,7 +41,7 @@ function createRenderer(path: string): RendererObject {
     heading({ depth, text, tokens }) {
       return `<h${depth} id="${slugger.slug(text)}">${this.parser.parseInline(tokens)}</h${depth}>`;
     },
-    // Some installations have only the runbooks. `false` selects the default rendering.
+    // A link to a page that is not installed becomes text. `false` selects the default rendering.
     link({ href, tokens }) {
       return isReachable(path, href) ? false : this.parser.parseInline(tokens);
     },

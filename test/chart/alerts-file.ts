@@ -7,6 +7,7 @@ import {
   FULL_MEMORY_ALERTS,
   REPLICATION_ALERTS,
 } from "../../src/render/monitoring/alert-rules.ts";
+import { ALERT_RUNBOOKS } from "../../src/render/monitoring/alert-runbooks.ts";
 import { INHIBIT_RULES, type InhibitRule } from "../../src/render/monitoring/inhibit-rules.ts";
 import {
   buildTestAlertRule,
@@ -52,6 +53,7 @@ export function renderAlertsFile(monitoring: MonitoringSettings): string {
     ),
     alerts,
     testAlert: scopeRule(buildTestAlertRule(monitoring), SCOPE),
+    runbooks: ALERT_RUNBOOKS,
     inhibitRules: INHIBIT_RULES.map(({ source, target, equal }) => ({
       sourceMatch: toMatchers(source),
       targetMatch: toMatchers(target),

@@ -62,7 +62,8 @@ security: { passwordFile: ${passwordFile}, tls: on }
 
   it("serves the runbooks at the URL to which the alerts link", async () => {
     const url = getRunbookUrl(cluster.topology.monitoring!, "RedisWritesFailing");
-    expect(await (await fetch(url)).text()).toMatch(/^# RedisWritesFailing\n/);
+    expect(await (await fetch(url)).text()).toMatch(/^# Master down\n.*`RedisWritesFailing`/s);
+    expect((await fetch(new URL("../guides/recovery.md", url))).status).toBe(200);
   });
 
   it("fires the failover alert and then reports the new master", async () => {

@@ -1,12 +1,13 @@
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { ALERT_DEFAULTS, type AlertDefault } from "../../src/config/settings/alert-defaults.ts";
 import { buildAlertRules, type AlertRule } from "../../src/render/monitoring/alert-rules.ts";
+import { ALERT_RUNBOOKS } from "../../src/render/monitoring/alert-runbooks.ts";
 import { formatText, joinBlocks, renderTable } from "./markdown-builders.ts";
 
 const INTRODUCTION = `# Alerts
 
 Vedette generates these Prometheus alerting rules. \`vedette alerts\` shows the alerts that are firing, and each alert
-has a runbook. The expressions are those of the default configuration: three replicas and three Sentinels.
+links to the [runbook](../runbooks/README.md) that says what to do. The expressions are those of the default configuration: three replicas and three Sentinels.
 In the rule files, each expression also [selects its own cluster](../guides/monitoring.md#several-clusters-in-one-prometheus).
 
 To disable an alert, or to change its delay (\`for\`) or its \`threshold\`, set \`monitoring.alerts\` in the
@@ -34,7 +35,7 @@ function renderAlert(rule: AlertRule): string {
   return joinBlocks(
     `## ${rule.alert}`,
     `Severity: ${rule.severity}. Fires ${formatDelay(rule)}.${thresholdText}`,
-    `${formatText(rule.description)} See the [runbook](../runbooks/${rule.alert}.md).`,
+    `${formatText(rule.description)} See the [runbook](../runbooks/${ALERT_RUNBOOKS[rule.alert]}).`,
     `\`\`\`promql\n${rule.expr}\n\`\`\``,
   );
 }

@@ -217,7 +217,7 @@ const KEYS = {
     // The URL becomes part of a Prometheus template, and a file name is appended to it.
     () => stringSchema("an http:// or https:// URL without a query", /^https?:\/\/[^\s"{}?#]+$/),
     "served by Prometheus",
-    "The base URL of the runbooks (each alert links to AlertName.md under it)",
+    "The URL of runbooks/ in your published copy of docs/ (each alert links to a page under it, such as master-down.md)",
   ),
 };
 

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { html } from "hono/html";
 import type { Topology } from "../../config/topology.ts";
+import { ALERT_RUNBOOKS, hasRunbook } from "../../render/monitoring/alert-runbooks.ts";
 import { getPackageDocsDir } from "../../runtimes/control-plane/package-files.ts";
 import { renderInlineCode } from "../remedy-html.ts";
 import type { ActiveAlert } from "../../features/monitoring/prometheus-api.ts";
@@ -57,14 +58,12 @@ function renderAlert(
 /** Links only to web addresses. The value may also be a path, or come from a foreign server on Prometheus's port. */
 function renderRunbook({ monitoring }: Topology, alert: string, url: string): Html {
   // Unless the user has published the runbooks, the URL leads to Prometheus, which serves them as plain text.
-  const path = `runbooks/${alert}.md`;
-  if (
-    monitoring?.runbooks == null &&
-    url.endsWith(`/user/${path}`) &&
-    /^\w+$/.test(alert) &&
-    existsSync(join(getPackageDocsDir(), path))
-  )
-    return html`<a class="end" href="/docs/${path}">Runbook</a>`;
+  if (monitoring?.runbooks == null && hasRunbook(alert)) {
+    const path = `runbooks/${ALERT_RUNBOOKS[alert]}`;
+    const file = join(getPackageDocsDir(), path.replace(/#.*/, ""));
+    if (url.endsWith(`/user/${path}`) && existsSync(file))
+      return html`<a class="end" href="/docs/${path}">Runbook</a>`;
+  }
   return /^https?:\/\//.test(url)
     ? html`<a class="end" href="${url}" rel="noreferrer">Runbook</a>`
     : html`<span class="end">Runbook: <code>${url}</code></span>`;

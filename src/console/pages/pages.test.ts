@@ -284,6 +284,18 @@ it("links a runbook only if it is a web address", async () => {
   expect(html).not.toContain('href="javascript');
 });
 
+it.each([
+  ["RedisNodeDown", "node-down.md", "/docs"],
+  ["RedisLowHitRate", "memory-full.md#the-hit-rate-is-low", "/docs"],
+  ["RedisNodeDown", "disk-full.md", "http://127.0.0.1:9092/user"],
+  ["constructor", "node-down.md", "http://127.0.0.1:9092/user"],
+])("links the alert %s with the runbook %s to the page under %s", async (name, path, base) => {
+  const annotations = { runbook_url: `http://127.0.0.1:9092/user/runbooks/${path}` };
+  const value = LOADED_DATA.getAlerts().value.map((alert) => ({ ...alert, name, annotations }));
+  const { html } = await fetchPage("/alerts", { getAlerts: () => ({ value }) });
+  expect(html).toContain(`href="${base}/runbooks/${path}"`);
+});
+
 it("renders the chart data with its gaps, and the master's memory", async () => {
   const minutes = buildGraphs()[0]!.series[0]!.points;
   const graphs = [
@@ -376,7 +388,7 @@ it("does not claim that there were no slow commands if a slow log is missing", a
 });
 
 it("serves only the installed documentation under /docs", async () => {
-  expect((await fetchPage("/docs/runbooks/RedisNodeDown.md")).html).toContain('<h2 id="mitigation">');
+  expect((await fetchPage("/docs/runbooks/node-down.md")).html).toContain('<h2 id="mitigation">');
   for (const path of ["/docs/..%2FREADME.md", "/docs/runbooks/none.md", "/docs/images/console.png", "/docs/"])
     expect((await fetchPage(path)).status, path).toBe(404);
 });

@@ -84,7 +84,7 @@ export const PRODUCTION_INPUTS: readonly ProductionInput[] = [
     option: "runbooks",
     flag: "--runbooks",
     key: "monitoring.runbooks",
-    description: "The URL at which you publish docs/runbooks, for the links in alerts",
+    description: "The URL of runbooks/ in your published copy of docs/, for the links in alerts",
     example: "https://wiki.example.com/redis",
   },
   {

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { VERSION } from "../../base/version.ts";
 import { ARCHITECTURES, BUILDS_DIR } from "../../render/systemd/host-layout.ts";
-import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
+import { listManualPages, resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import type { HostFacts } from "./host-facts.ts";
 import { changeHost, formatCall } from "./host-script.ts";
 import type { SshSession } from "./ssh-session.ts";
@@ -42,7 +42,7 @@ export function readLocalPackage(): LocalPackage {
     existsSync(join(root, dir))
       ? readdirSync(join(root, dir), { recursive: true, encoding: "utf8" }).map((name) => `${dir}/${name}`)
       : [];
-  const files = ["package.json", ...["dist", "assets", "docs/runbooks"].flatMap(listFiles)]
+  const files = ["package.json", ...["dist", "assets"].flatMap(listFiles), ...listManualPages()]
     .filter((file) => !UNUSED_FILE.test(file) && statSync(join(root, file)).isFile())
     .toSorted();
   const hash = createHash("sha256");

@@ -2,6 +2,7 @@ import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
 import type { ActiveAlert } from "./prometheus-api.ts";
 import { buildAlertRules } from "../../render/monitoring/alert-rules.ts";
+import { getRunbookUrl } from "../../render/monitoring/prometheus-config.ts";
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { createColors, NO_COLORS } from "../../terminal/colors.ts";
@@ -31,7 +32,7 @@ function createAlert(
     annotations: {
       summary,
       description: rule.description,
-      runbook_url: `http://127.0.0.1:9092/user/runbooks/${name}.md`,
+      runbook_url: getRunbookUrl(topology.monitoring, name),
     },
     activeAt: NOW - seconds * 1000,
   };

@@ -20,8 +20,8 @@ import { renderSentinelConf } from "../redis/sentinel-conf.ts";
 interface DockerRenderOptions extends ComposeRenderOptions {
   /** `assets/node-start.sh`, with the files that it sources inlined. */
   script: string;
-  /** The runbooks for Prometheus to serve, with paths under `docs/`. */
-  runbooks?: readonly RenderedFile[];
+  /** The runbooks and the rest of the manual, for Prometheus to serve, with paths under `docs/`. */
+  manualPages?: readonly RenderedFile[];
   /**
    * The address at which Prometheus reaches the supervisor on the host, or null if the supervisor also runs
    * in a container.
@@ -42,7 +42,7 @@ export async function renderDockerFiles(
   topology: Topology,
   {
     script,
-    runbooks = [],
+    manualPages = [],
     supervisorHost,
     resolveHttpProxy = () => ({}),
     ...composeOptions
@@ -51,7 +51,7 @@ export async function renderDockerFiles(
   const containerTopology = toInContainerTopology(topology);
   const renderServiceFiles = async ({ kind }: ContainerAuxService) => {
     const files = await renderContainerServiceFiles(topology, kind, supervisorHost, resolveHttpProxy);
-    const docs = kind === "prometheus" ? runbooks : [];
+    const docs = kind === "prometheus" ? manualPages : [];
     return [...files, ...docs].map((file) => ({ path: getOutputPath(kind, file), content: file.content }));
   };
   return [

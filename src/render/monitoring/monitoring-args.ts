@@ -23,7 +23,7 @@ export interface MonitoringServicePaths {
    * The path of Alertmanager's web configuration, which lists its users. See `renderAlertmanagerWebConfig`.
    */
   webConfigFile: string;
-  /** The directory that contains `runbooks/`. Prometheus serves it under `/user`. */
+  /** The directory of the manual, which contains `runbooks/`. Prometheus serves it under `/user`. */
   docsDir: string;
   /** The TLS files with which exporters connect to their nodes; null for plaintext. */
   tls: TlsFiles | null;

@@ -9,6 +9,7 @@ import {
 } from "../../config/aux-services.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
 import { buildAlertRules, type AlertRule } from "./alert-rules.ts";
+import { ALERT_RUNBOOKS, type AlertWithRunbook } from "./alert-runbooks.ts";
 import { HEARTBEAT_ALERT_NAME, TEST_ALERT_NAME } from "./alertmanager-config.ts";
 import { ALERTMANAGER_USER } from "./monitoring-args.ts";
 import { keepFiringWithoutData } from "./missing-data.ts";
@@ -209,9 +210,11 @@ export function getRunbookBaseUrl({ runbooks, prometheus }: MonitoringSettings):
  * Returns an alert's absolute `runbook_url`. If the runbooks are not served, it is a template for the alert's
  * description in the Prometheus that evaluates the rule.
  */
-export function getRunbookUrl(monitoring: MonitoringSettings, alert: string): string {
+export function getRunbookUrl(monitoring: MonitoringSettings, alert: AlertWithRunbook): string {
   const baseUrl = getRunbookBaseUrl(monitoring);
-  return baseUrl === null ? `{{ $externalURL }}/alerts?search=${alert}` : `${baseUrl}/${alert}.md`;
+  return baseUrl === null
+    ? `{{ $externalURL }}/alerts?search=${alert}`
+    : `${baseUrl}/${ALERT_RUNBOOKS[alert]}`;
 }
 
 /** Converts an alert rule to Prometheus's rule file format. */

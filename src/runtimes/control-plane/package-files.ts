@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { VedetteError } from "../../base/errors.ts";
@@ -27,13 +27,20 @@ export function getPackageDocsDir(): string {
   return join(dirname(resolvePackageFile("assets")), "docs");
 }
 
-/** Returns the runbooks, with paths relative to the package. Empty if the documentation is not installed. */
-export function readRunbooks(): { path: string; content: string }[] {
-  const dir = join(getPackageDocsDir(), "runbooks");
-  return (existsSync(dir) ? readdirSync(dir) : []).map((name) => ({
-    path: `docs/runbooks/${name}`,
-    content: readFileSync(join(dir, name), "utf8"),
-  }));
+/**
+ * Lists the manual's Markdown pages, relative to the package: the runbooks, and the pages to which they link. Empty if
+ * the documentation is not installed.
+ */
+export function listManualPages(): string[] {
+  return globSync("**/*.md", { cwd: getPackageDocsDir(), exclude: ["decisions/**"] })
+    .map((page) => `docs/${page}`)
+    .toSorted();
+}
+
+/** Reads the pages that `listManualPages` lists. */
+export function readManualPages(): { path: string; content: string }[] {
+  const root = dirname(getPackageDocsDir());
+  return listManualPages().map((path) => ({ path, content: readFileSync(join(root, path), "utf8") }));
 }
 
 /** Matches a line that sources a file from `assets/lib`. */

@@ -38,7 +38,7 @@ import {
 } from "../control-plane/secrets/aux-service-secrets.ts";
 import { getHelperProcessEnv } from "../shared/os/child-environment.ts";
 import { findClusterByPath } from "../control-plane/other-clusters.ts";
-import { readRunbooks, readStandaloneScript } from "../control-plane/package-files.ts";
+import { readManualPages, readStandaloneScript } from "../control-plane/package-files.ts";
 import { withProxyTopologyOverrides } from "../control-plane/aux-services/proxy-overrides.ts";
 import type { DockerContainer } from "./container-status.ts";
 
@@ -124,7 +124,7 @@ export class ComposeProject {
     }
     const files = await renderDockerFiles(withProxyTopologyOverrides(topology), {
       script: readStandaloneScript("node-start.sh"),
-      runbooks: readRunbooks(),
+      manualPages: readManualPages(),
       passwordFile: this.secrets.passwords === null ? null : "./secret",
       dir: ".",
       supervisorHost: getHostAddressForContainers(topology.docker.subnet),

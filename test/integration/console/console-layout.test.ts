@@ -335,16 +335,16 @@ describe("console pages without a cluster", () => {
     const value = LOADED_DATA.getAlerts().value.map((alert) => ({
       ...alert,
       name: "RedisNodeDown",
-      annotations: { runbook_url: "http://127.0.0.1:9090/user/runbooks/RedisNodeDown.md" },
+      annotations: { runbook_url: "http://127.0.0.1:9090/user/runbooks/node-down.md" },
     }));
     const { page } = await openConsole(buildDefaultCluster(), { getAlerts: () => ({ value }) });
     await page.goto("/alerts");
     const link = page.getByRole("link", { name: "Runbook" });
-    expect(await link.getAttribute("href")).toBe("/docs/runbooks/RedisNodeDown.md");
+    expect(await link.getAttribute("href")).toBe("/docs/runbooks/node-down.md");
     await link.click();
-    await page.locator("h1", { hasText: "RedisNodeDown" }).waitFor();
+    await page.locator("h1", { hasText: "Node down" }).waitFor();
     await page.locator("main a[href*='.md']").first().click();
-    await page.locator("main.document h1", { hasNotText: "RedisNodeDown" }).waitFor();
+    await page.locator("main.document h1", { hasNotText: "Node down" }).waitFor();
   });
 
   it("marks a page as stale when its connection is lost, and recovers by itself", async () => {

@@ -136,7 +136,7 @@ it("shows the history, client errors, backup status and node metrics", async () 
   expect((await runVedetteAsync(getCluster().dir, "top", "--census")).code).toBe(0);
   await waitForPage("/memory", /cart:\*/, /Main thread/);
   await waitForPage("/report", /\d % available/, /class="masthead"/);
-  await waitForPage("/docs/runbooks/RedisNodeDown.md", /class="masthead".*<h2 id="mitigation">/s);
+  await waitForPage("/docs/runbooks/node-down.md", /class="masthead".*<h2 id="mitigation">/s);
   expect(await fetchStatusCode("/report?month=2026-13")).toBe(400);
   expect(await fetchStatusCode("/api/clusters")).toBe(404);
   for (const path of ["/api/clients", "/api/backups", "/api/metrics", "/api/memory"])

@@ -60,7 +60,7 @@ it("init --production asks only for the missing values, and again after an inval
   await terminal.typeAfter("at least 3 hosts", "");
   await terminal.typeAfter("SSH destinations", `a, b, c${ENTER}`);
   await terminal.typeAfter("post alerts", `hook${ENTER}`);
-  await terminal.typeAfter("docs/runbooks", `https://wiki.example.com/redis${ENTER}`);
+  await terminal.typeAfter("URL of runbooks/", `https://wiki.example.com/redis${ENTER}`);
   await terminal.typeAfter("An S3 bucket", `s3://backups/shop${ENTER}`);
   const privateKey = await generateIdentity();
   await terminal.typeAfter("The public key", `${privateKey}${ENTER}`);

@@ -185,7 +185,7 @@ function expectWriteFailureSummary(fault: Fault, cause: string): void {
   const exp_annotations = {
     summary: `Writes to shop are failing: ${cause}`,
     description: ALERT_TEMPLATES.RedisWritesFailing.description,
-    runbook_url: "http://127.0.0.1:9092/user/runbooks/RedisWritesFailing.md",
+    runbook_url: "http://127.0.0.1:9092/user/runbooks/master-down.md",
   };
   const exp_labels = { cluster: "shop", namespace: "data", severity: "critical" };
   expectRuleTestToPass({

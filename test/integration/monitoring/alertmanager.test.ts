@@ -119,7 +119,7 @@ describe("alert delivery through Alertmanager", () => {
     const { name } = cluster.topology;
     await cluster.runtime.supervisor.stop(5_000);
     await expectDelivery(hook, '"status":"firing"', "VedetteSupervisorDown", name);
-    await expectDelivery(slack, "#redis", "VedetteSupervisorDown", "/user/runbooks/VedetteSupervisorDown.md");
+    await expectDelivery(slack, "#redis", "VedetteSupervisorDown", "/user/runbooks/monitoring-down.md");
     await expectDelivery(mail, "Subject:", "VedetteSupervisorDown", name);
     await cluster.runtime.supervisor.start();
     await expectDelivery(hook, '"status":"resolved"', "VedetteSupervisorDown");

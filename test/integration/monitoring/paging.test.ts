@@ -130,7 +130,7 @@ describe("notifications with the default timing", { concurrent: true, timeout: 3
         ),
       ).toEqual([expect.stringMatching(page)]);
       const [{ labels, annotations }] = alerts as [(typeof alerts)[number]];
-      expect(await (await fetch(annotations.runbook_url)).text()).toMatch(`# ${labels.alertname}\n`);
+      expect(await (await fetch(annotations.runbook_url)).text()).toContain(`\`${labels.alertname}\``);
     },
   );
 

@@ -278,7 +278,7 @@ function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
       advise`set ${setting("monitoring", "on")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     );
   const baseUrl = getRunbookBaseUrl(monitoring);
-  const action = advise`publish docs/runbooks, and set ${setting("monitoring.runbooks")} to its URL`;
+  const action = advise`publish docs/, and set ${setting("monitoring.runbooks")} to the URL of its runbooks/`;
   if (baseUrl === null) return fail("the alerts do not link to runbooks", action);
   if (!isRemoteUrl(baseUrl))
     return fail(`the alerts link to ${baseUrl}, which other machines cannot open`, action);
