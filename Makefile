@@ -122,7 +122,7 @@ test-hosts: | ready-test ## Development: Run the tests on disposable Linux hosts
 	-@npm install --silent --no-audit --ignore-scripts --prefix node_modules/.cache/three-hosts $$(sed -n 's/^npm install --prefix \. //p' docs/getting-started/three-hosts.md)
 	@$(with_hosts) $(vitest) --project hosts $(ARGS)
 test-faults: needs = haproxy
-test-faults: | ready-test ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see CONTRIBUTING.md)
+test-faults: | ready-test ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see test/faults/README.md)
 	@$(if $(filter crash-points last-copy overload sentinel-events-local,$(ARGS)),,$(with_hosts)) $(vitest) --project faults $(ARGS)
 soak: needs = chromium docker procps strace
 soak: | ready-test ## Development: Run the long versions of the integration tests, which needs root

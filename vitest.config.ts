@@ -108,7 +108,7 @@ export default defineConfig({
         },
       },
       {
-        // Run by `make test-hosts`. Requires Linux hosts; see CONTRIBUTING.md.
+        // Run by `make test-hosts`. Requires Linux hosts; see test/README.md.
         test: {
           ...processTestOptions,
           name: "hosts",

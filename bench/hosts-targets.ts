@@ -23,7 +23,7 @@ export interface FaultTarget {
 /** Returns true if the hosts of `make test-hosts` and their fault command are set, and otherwise logs a hint. */
 export function canUseHosts({ log }: BenchContext): boolean {
   if (!CAN_INJECT_FAULTS)
-    log("skipped: set TEST_HOSTS, TEST_HOSTS_SSH_CONFIG and TEST_HOSTS_MACHINE (see CONTRIBUTING.md)");
+    log("skipped: set TEST_HOSTS, TEST_HOSTS_SSH_CONFIG and TEST_HOSTS_MACHINE (see test/README.md)");
   return CAN_INJECT_FAULTS;
 }
 

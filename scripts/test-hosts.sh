@@ -472,7 +472,7 @@ exit_with_usage() {
 }
 
 (($#)) || exit_with_usage
-((EUID == 0)) || fail "starting test hosts requires root. To use existing hosts, set TEST_HOSTS (see CONTRIBUTING.md)."
+((EUID == 0)) || fail "starting test hosts requires root. To use existing hosts, set TEST_HOSTS (see test/README.md)."
 cgroups=$(findmnt --first-only --noheadings --types cgroup2 --output TARGET)/$group || fail "cgroup v2 is not mounted"
 case $1 in
   run) run_with_hosts "${@:2}" ;;

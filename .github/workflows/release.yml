@@ -1,5 +1,5 @@
 # Builds the artifacts for a version tag, attests them, pushes the image and the chart, and drafts a release.
-# See "Releasing" in CONTRIBUTING.md.
+# See RELEASING.md.
 name: Release
 
 on:

@@ -31,5 +31,5 @@ export function adviseOnDeletion(
   const first = pointInTime ? advise`run ${vedette`backup archive`}, and then` : "run";
   if (isFlush === true)
     return advise`${first} ${vedette`restore --to-time ${time} --before-flush ${keys}`} to copy the missing keys back; if the archive lacks that time, run ${fromBackup}`;
-  return advise`${first} ${vedette`restore --to-time ${time} ${keys}`} to copy the missing keys back; that time can be a few seconds early (see docs/runbooks/restore.md); if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
+  return advise`${first} ${vedette`restore --to-time ${time} ${keys}`} to copy the missing keys back; that time can be a few seconds early (see docs/guides/recovery.md); if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
 }

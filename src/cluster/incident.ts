@@ -6,7 +6,7 @@ import type { Topology } from "../config/topology.ts";
 import { adaptRemedy } from "./adapt-remedy.ts";
 import { adviseOnDeletion } from "./deletion-advice.ts";
 
-/** The kinds of incident. docs/concepts/incidents.md describes them. */
+/** The kinds of incident. docs/concepts/copies.md describes them. */
 export const INCIDENT_KINDS = [
   "lost-writes",
   "possible-loss",

@@ -7,7 +7,7 @@ const INTRODUCTION = `# Findings
 A finding is a problem or a recommendation that Vedette derives from the observed state of the cluster. Each has a
 stable code, a message and a suggested action. \`vedette status\`, \`vedette health\`, the console and the
 \`vedette_findings\` metric use the same checks. \`vedette doctor\` also checks settings, logs, load, the host and
-backups. What has happened, such as a loss of writes, is an [incident](../concepts/incidents.md) instead. For problems by symptom, see [Troubleshooting](../guides/troubleshooting.md).
+backups. What has happened, such as a loss of writes, is an [incident](../concepts/copies.md#incidents) instead. For problems by symptom, see the [runbooks](../runbooks/README.md).
 
 | Severity | Meaning | Exit code |
 | --- | --- | --- |

@@ -15,7 +15,7 @@ import { getSelectedServer, type CurrentServer } from "../support/current-server
 import { formatAnswerCounts, type CheckedAnswer } from "./checker/loss-report.ts";
 import { RULES, type Violation } from "./checker/write-rules.ts";
 
-// Runs the trials of any mode, and records their results. CONTRIBUTING.md documents the variables.
+// Runs the trials of any mode, and records their results. test/faults/README.md documents the variables.
 
 export interface TrialContext {
   /** Adds a line to the trial's timeline. */

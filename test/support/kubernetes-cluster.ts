@@ -19,7 +19,7 @@ export const NODE_CONTROL_COMMAND = process.env["TEST_KUBERNETES_MACHINE"];
 /** The Vedette image of this checkout, as `REPOSITORY:TAG`. The Kubernetes nodes must be able to pull it. */
 export function getVedetteImage(): string {
   const image = process.env["TEST_KUBERNETES_IMAGE"];
-  if (image === undefined) throw new Error("TEST_KUBERNETES_IMAGE is not set; see CONTRIBUTING.md");
+  if (image === undefined) throw new Error("TEST_KUBERNETES_IMAGE is not set; see test/README.md");
   return image;
 }
 

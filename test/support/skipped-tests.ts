@@ -17,7 +17,7 @@ export function checkSkippedTests({ state, logger }: Vitest): void {
   for (const test of skipped) logger.log(`not run: ${formatTest(test)}`);
   if (skipped.length === tests.length) fail("No test ran.");
   else if (process.platform === "linux" && skipped.some(({ project }) => project.name === "gate"))
-    fail('The gate must not skip a test. Move it to another area (see "Tests" in CONTRIBUTING.md).');
+    fail('The gate must not skip a test. Move it to another area (see "Test areas" in test/README.md).');
 }
 
 /** Vitest reports a test that `-t` excludes as skipped. It matches the titles of the suites and the test. */

@@ -5,7 +5,7 @@ import { text as readAll } from "node:stream/consumers";
 import { shellQuote } from "../../src/base/shell-quote.ts";
 import type { CliResult } from "./cli.ts";
 
-// Access to the Linux hosts of `make test-hosts`. CONTRIBUTING.md documents the variables.
+// Access to the Linux hosts of `make test-hosts`. test/README.md documents the variables.
 
 const { TEST_HOSTS = "", TEST_HOSTS_SSH_CONFIG = "", TEST_HOSTS_MACHINE = "" } = process.env;
 /** All hosts. The overlapping faults use five. */

@@ -35,7 +35,7 @@ export function checkCertificateExpiry({ topology, snapshot }: SnapshotWithTopol
 function adviseRenewal(tls: TlsSettings, { isIssuer }: ExpiringCertificate): Advice {
   if (!isIssuer) return advise`${getReplaceCertificateStep(tls)}${vedette`certs renew`}`;
   if (tls.providedFiles === null || tls.secret?.from === "vedette up")
-    return "replace the CA that Vedette generated; see docs/runbooks/rotate-secrets.md";
+    return "replace the CA that Vedette generated; see docs/guides/security.md#replace-the-ca";
   const { ca, cert } = tls.providedFiles;
   return advise`install a current chain as ${describeTlsFileLocation(tls, cert)} and ${describeTlsFileLocation(tls, ca)}, then ${vedette`certs renew`}`;
 }

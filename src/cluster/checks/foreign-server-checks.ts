@@ -164,7 +164,7 @@ function createCountedReplicasFinding(
     message: `durability: ${topology.durability} is not guaranteed, because the master counts replicas outside this cluster for min-replicas-to-write and WAIT: ${formatList([...new Set(names)])}; a failover can lose the writes that only they have acknowledged`,
     action: isAdopted
       ? advise`stop the old server and its replicas, then run ${vedette`adopt --commit`}`
-      : advise`stop each of them, then run ${vedette`sentinel reset --all`}; to keep one, see "Replicas outside the cluster" in docs/concepts/durability.md`,
+      : advise`stop each of them, then run ${vedette`sentinel reset --all`}; to keep one, see "Replicas outside the cluster" in docs/concepts/guarantees.md`,
   });
 }
 

@@ -196,7 +196,7 @@ cat "$3/vedette.yaml"`;
   const { name } = session.host;
   if (configText === undefined)
     throw new VedetteError(`host ${name}: cluster ${cluster} is not deployed on it`, {
-      next: advise`run ${vedette`up`}; add --credentials-from if it replaces a lost cluster (see docs/guides/disaster-recovery.md)`,
+      next: advise`run ${vedette`up`}; add --credentials-from if it replaces a lost cluster (see docs/guides/recovery.md)`,
     });
   const hasAgent = agent === "active";
   return { name, session, hasAgent, revision: Number(revision), state: parseStateSummary(state), configText };

@@ -282,7 +282,7 @@ function adviseOnSkippedWrites(id: string, safetyCopy: string | null): Remedy[] 
       : vedette`restore ${safetyCopy} ${options}`;
   return [
     advise`to copy those of their keys that the cluster lacks, run ${restore}; check its preview, because a queue that workers have emptied could return with its finished jobs`,
-    advise`to repeat the writes that are still missing from your application, read them with ${vedette`lost-writes ${id} --json --values`}; docs/guides/lost-writes.md has an example for jobs`,
+    advise`to repeat the writes that are still missing from your application, read them with ${vedette`lost-writes ${id} --json --values`}; docs/guides/recovery.md has an example for jobs`,
   ];
 }
 

@@ -57,7 +57,7 @@ interface Reports extends LossReport {
 }
 
 /**
- * Checks one trial; docs/concepts/fault-testing.md lists the rules. A trial has these phases:
+ * Checks one trial; test/faults/README.md lists the rules. A trial has these phases:
  *
  * 1. `Checker.create`, on a healthy cluster without loss reports, and `clients.start`.
  * 2. The faults. Each calls `allowLoss` if the durability page allows one, and `allowErasure` if it erases data itself.

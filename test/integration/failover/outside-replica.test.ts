@@ -43,7 +43,7 @@ it("reports an outside replica of the master as an error until it is attached to
     await direct.stop();
   }
 
-  // Follows "Replicas outside the cluster" in docs/concepts/durability.md.
+  // Follows "Replicas outside the cluster" in docs/concepts/guarantees.md.
   await resetSentinels(cluster.ctx, { all: true, spacingMs: 0 });
   const chained = await attachReplica("redis-slave-1");
   expect(await countAcknowledgments()).toBe(2);

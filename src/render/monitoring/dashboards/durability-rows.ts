@@ -117,7 +117,7 @@ export const FAILOVERS_AND_BACKUPS_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Failover duration",
       description:
-        "Time from the failure to each phase, across all failovers since the supervisor started. If it increases, see docs/concepts/high-availability.md for what each phase waits for.",
+        "Time from the failure to each phase, across all failovers since the supervisor started. If it increases, see docs/concepts/how-it-works.md for the steps of a failover.",
       unit: "s",
       width: 8,
       queries: [
