@@ -9,6 +9,8 @@ import { defineConfig } from "vitepress";
 const siteDir = fileURLToPath(new URL("..", import.meta.url));
 const repoDir = join(siteDir, "..");
 const docsDir = join(repoDir, "docs");
+/** The decision records are for contributors, so the site treats them like files outside docs/. */
+const isInManual = (path) => !/^(?:\.\.|decisions)(?:\/|$)/.test(path);
 
 const readPage = (page) => readFileSync(join(docsDir, page), "utf8");
 const toIndexPage = (path) => path.replace(/(^|\/)README\.md(?=#|$)/, "$1index.md");
@@ -38,17 +40,17 @@ function createSidebar() {
 }
 
 /**
- * Points README.md links at the index pages. Replaces each link that leaves docs/ with its text and the file's
- * path, because the site does not contain that file.
+ * Points README.md links at the index pages. Replaces each link that leaves the manual with its text and the
+ * file's path, because the site does not contain that file.
  *
- * @throws if a link that leaves docs/ is dead; VitePress checks the other links
+ * @throws if a link that leaves the manual is dead; VitePress checks the other links
  */
 function adaptLinks(tokens, pagePath, escapeHtml) {
   for (const [index, open] of tokens.entries()) {
     const href = open.type === "link_open" ? open.attrGet("href") : null;
     if (href === null || /^(?:[a-z]+:|#)/.test(href)) continue;
     const target = resolve(dirname(pagePath), href.split("#")[0]);
-    if (!relative(docsDir, target).startsWith("..")) {
+    if (isInManual(relative(docsDir, target))) {
       open.attrSet("href", toIndexPage(href));
       continue;
     }
@@ -64,6 +66,7 @@ export default defineConfig({
   title: "Vedette",
   description: "Deploy, operate and test highly available Redis with Sentinel",
   srcDir: docsDir,
+  srcExclude: ["decisions/**"],
   outDir: "dist",
   cacheDir: "node_modules/.cache",
   rewrites: toIndexPage,
