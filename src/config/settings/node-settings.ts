@@ -77,7 +77,12 @@ function sentinelNodesSchema() {
 }
 
 const REDIS_KEYS = {
-  replicas: defineIntegerKey(0, 99, 3, "The number of replicas, not counting the master"),
+  replicas: defineIntegerKey(
+    0,
+    99,
+    3,
+    "The number of replicas, not counting the master (by default 2 on Kubernetes)",
+  ),
   port: definePortKey(6379, "The port of the initial master (the replicas use the following ports)"),
   dataDir: defineConfigKey(
     () => shapes.pathSchema("a directory"),
@@ -111,21 +116,33 @@ const SENTINEL_KEYS = {
   // The defaults are Sentinel's built-in values (sentinel.c, lines 81-103).
   periods: defineSection(
     {
-      ping: defineDurationKey("ping", "1s", "How often a Sentinel sends PING to each node and Sentinel"),
-      info: defineDurationKey("info", "10s", "How often a Sentinel polls the data nodes with INFO"),
+      ping: defineDurationKey(
+        "ping",
+        "1s",
+        "How often a Sentinel sends PING to each node and Sentinel (300ms on Linux hosts and Kubernetes, 250ms with fast detection)",
+      ),
+      info: defineDurationKey(
+        "info",
+        "10s",
+        "How often a Sentinel polls the data nodes with INFO (1s on Linux hosts and Kubernetes, 500ms with fast detection)",
+      ),
       ask: defineDurationKey(
         "ask",
         "1s",
-        "How often a Sentinel asks the other Sentinels whether the master is down",
+        "How often a Sentinel asks the other Sentinels whether the master is down (300ms on Linux hosts and Kubernetes, 250ms with fast detection)",
       ),
-      publish: defineDurationKey("publish", "2s", "How often a Sentinel publishes its hello message"),
+      publish: defineDurationKey(
+        "publish",
+        "2s",
+        "How often a Sentinel publishes its hello message (500ms with fast detection)",
+      ),
       tilt: defineDurationKey(
         "tilt",
         "30s",
-        "How long a Sentinel takes no action after its clock jumps or it stalls (TILT mode)",
+        "How long a Sentinel takes no action after its clock jumps or it stalls (TILT mode; 5s with fast detection)",
       ),
     },
-    "Sentinel's internal timers, set with SENTINEL DEBUG",
+    "Sentinel's internal timers, set with SENTINEL DEBUG; the runtime and failover.detection change the defaults as noted",
   ),
   config: defineNullableKey(() => getDirectivesSchema("sentinel")),
   nodes: defineNullableKey(sentinelNodesSchema),
