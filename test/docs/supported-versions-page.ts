@@ -97,5 +97,6 @@ These programs have not run with Vedette. The tests check only Vedette's side.
 | Grafana | It finds its files through \`--homepath\`, and \`grafana cli\` resets the admin password. The dashboards' links, variables and layout have not been seen in it. |
 | Amazon's network policy controller (EKS) | An egress rule admits a Service if it matches the Service's selector. |
 
-The chart's rules are tested with \`promtool\`, but not with the Prometheus Operator. No test has used EKS Pod Identity or a cloud's load balancer.`;
+The chart's rules are tested with \`promtool\`, but not with the Prometheus Operator. No test has used EKS Pod Identity or a cloud's load balancer.
+Backups in S3 are tested against OpenStack Swift's S3 API over HTTP, but not against Amazon S3.`;
 }
