@@ -41,6 +41,7 @@ export function findMasterToDelay(
 /**
  * Slows down the full resyncs of a replica whose disk is full. Redis retries at once, and each attempt makes the master
  * fork. A replica has no setting for this, so the master delays the transfer (shouldStartChildReplication).
+ * The delay has no effect with `repl-diskless-sync no`.
  */
 export class ResyncBackoff implements SupervisorTask {
   readonly name = "resync-backoff";
