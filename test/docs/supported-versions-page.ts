@@ -34,14 +34,7 @@ that the tests have run with. Other versions from the minimum upward are expecte
 | Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (main tests, upgrade and compatibility tests) | \`${ENGINE_IMAGES.redis}\` |
 | Valkey | - | ${readBootstrapVersion("valkey-server")} (main tests, upgrade and compatibility tests) | \`${ENGINE_IMAGES.valkey}\` |
 
-The main tests are the unit tests and the shorter integration and Docker tests. They have run on Debian 12 in these
-combinations:
-
-| Server | Node.js | Docker Compose |
-| --- | --- | --- |
-| Redis 7.0.15 | 20 | 1.29 |
-| Redis 8.8.0 | 24 | 5.5 |
-| Valkey 9.1.0 | 24 | 5.5 |
+The main tests are the unit tests and the shorter integration and Docker tests.
 
 Valkey 9 or later can [adopt or restore the data of Redis 7.4 or later](../guides/migration.md#migrate-from-redis-74-or-later-to-valkey) if a trial
 load succeeds. The tests move data from Redis ${readBootstrapVersion("redis-server")} to Valkey ${readBootstrapVersion("valkey-server")}.
@@ -97,6 +90,6 @@ These programs have not run with Vedette. The tests check only Vedette's side.
 | Grafana | It finds its files through \`--homepath\`, and \`grafana cli\` resets the admin password. The dashboards' links, variables and layout have not been seen in it. |
 | Amazon's network policy controller (EKS) | An egress rule admits a Service if it matches the Service's selector. |
 
-The chart's rules are tested with \`promtool\`, but not with the Prometheus Operator. No test has used EKS Pod Identity or a cloud's load balancer.
+The chart's rules are tested with \`promtool\`, but not with the Prometheus Operator. No test uses EKS Pod Identity, a cloud's load balancer, or a migration from a managed service.
 Backups in S3 are tested against OpenStack Swift's S3 API over HTTP, but not against Amazon S3.`;
 }
