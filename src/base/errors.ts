@@ -1,17 +1,34 @@
 import { advise, renderAdvice, toRemedy, type Advice, type Remedy } from "./remedy.ts";
 
-/** The codes of errors, a stable interface for scripts. docs/reference/json-output.md describes them. */
+/** The codes of errors, a stable interface for scripts. */
 export const ERROR_CODES = [
+  /**
+   * The command cannot run as given, for example because of an invalid option or a missing `--yes`. Nothing was
+   * changed.
+   */
   "USAGE",
+  /** `vedette.yaml` is invalid. Nothing was changed. */
   "INVALID_CONFIG",
+  /** A precondition of the operation does not hold. */
   "REFUSED",
+  /** Another operation is in progress. Try again later. */
   "LEASE_HELD",
+  /**
+   * On Linux hosts, `vedette.yaml` [undoes an earlier change](docs/guides/hosts.md#several-operators). Nothing was
+   * changed.
+   */
   "OUTDATED_CONFIG",
+  /** A reply or an expected state did not arrive in time. The action may still take effect. */
   "TIMEOUT",
+  /** A node or a host could not be reached. */
   "UNREACHABLE",
+  /** The operating system denied access. */
   "PERMISSION_DENIED",
+  /** A signal, such as Ctrl-C, ended the command. */
   "INTERRUPTED",
+  /** Any other failure. */
   "FAILED",
+  /** An unexpected error in Vedette. Run the command again with `--debug`, and report the output. */
   "BUG",
 ] as const;
 

@@ -3,15 +3,20 @@ import { shellQuoteIfNeeded } from "./shell-quote.ts";
 /** A word of a command: a literal argument, or a placeholder such as `NODE` that the user replaces. */
 export type CommandWord = string | { placeholder: string };
 
-/** A Vedette command. `args` are the words after the program name. */
+/** A Vedette command. */
 export interface CommandPart {
+  /**
+   * A Vedette command. `args` are the words after the program name. Each is a string, or `{placeholder}` for a value
+   * that you must choose.
+   */
   type: "command";
   args: readonly CommandWord[];
   sudo?: true;
 }
 
-/** A key of the configuration file or of the Helm values, and the suggested value as YAML. */
+/** A setting to change. */
 export interface SettingPart {
+  /** A key of `vedette.yaml` or, for a Helm release, a value of the chart. `value` is the suggested value as YAML. */
   type: "setting" | "chart-value";
   key: string;
   value?: string;
@@ -22,8 +27,23 @@ export type RemedyPart =
   | string
   | CommandPart
   | SettingPart
-  | { type: "shell"; line: string }
-  | { type: "config-file" | "apply-config" | "start-processes" };
+  | {
+      /** A shell command that runs another program. */
+      type: "shell";
+      line: string;
+    }
+  | {
+      /** The configuration file. */
+      type: "config-file";
+    }
+  | {
+      /** The command that applies the configuration: `vedette up` or `helm upgrade`. */
+      type: "apply-config";
+    }
+  | {
+      /** The command that starts the stopped processes. */
+      type: "start-processes";
+    };
 
 /**
  * What the user should do about a problem, as JSON-serializable data. `cluster/adapt-remedy.ts` adapts it to a
@@ -150,9 +170,8 @@ export function renderAdvice(advice: Advice, program?: string): string {
     .join("");
 }
 
-/** A suggested action in both of the forms that JSON output has. */
+/** A suggested action in both of the forms that JSON output has. `action` is the remedy as text without markup. */
 export interface SuggestedAction {
-  /** The remedy as text without markup. */
   action: string;
   remedy: Remedy;
 }

@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import type { JsonHeader } from "../base/json-header.ts";
 import type { Invocation } from "../terminal/command.ts";
 import { printJson } from "../terminal/io.ts";
 import { BUILD, VERSION } from "../base/version.ts";
@@ -17,6 +18,22 @@ const VERSION_TIMEOUT_MS = 2_000;
 interface BinaryVersion {
   version: string | null;
   path: string | null;
+}
+
+/** The output of `vedette version --json`. */
+export interface VersionJson extends Pick<JsonHeader, "schema"> {
+  /** The Vedette version. */
+  vedette: string;
+  /** The version with the commit's time and a hash of the sources, as `--version` prints it. */
+  build: string;
+  /** The Node.js version. */
+  node: string;
+  /** The Redis image, with the Docker and Kubernetes runtimes. */
+  image: string | null;
+  /** A binary of the local runtime. Its fields are null if it was not found. */
+  redisServer: BinaryVersion | null;
+  /** A binary of the local runtime. Its fields are null if it was not found. */
+  redisCli: BinaryVersion | null;
 }
 
 /**
@@ -42,7 +59,7 @@ export async function runVersionCommand(invocation: Invocation): Promise<number>
       image,
       redisServer,
       redisCli,
-    });
+    } satisfies VersionJson);
     return 0;
   }
   const lines = {

@@ -18,9 +18,13 @@ import type { Address, RedisStatus, SentinelStatus, Snapshot } from "./snapshot.
 
 /** The answer to one availability question. */
 export interface AvailabilityAnswer {
-  /** Null if the answer is unknown. */
+  /** Null if unknown. */
   ok: boolean | null;
-  /** Why the answer is no or unknown, as a clause for use in a sentence. Null if it is yes. */
+  /**
+   * Why the answer is no or unknown.
+   *
+   * A clause for use in a sentence. Null if the answer is yes.
+   */
   reason: string | null;
 }
 
@@ -41,15 +45,23 @@ export type WriteFailureCause = (typeof WRITE_FAILURE_CAUSES)[number];
 
 /** The result of a write probe. */
 export interface WriteAvailability extends AvailabilityAnswer {
-  /** The probed node, `HOST:PORT` for an external master, or null if there was no master to probe. */
+  /**
+   * The node to which clients write, even without a Sentinel majority. `HOST:PORT` for an adopted server.
+   *
+   * Null if there was no master to probe.
+   */
   node: string | null;
   /** Null unless `ok` is false. */
   cause: WriteFailureCause | null;
   /** When writes started to fail (Unix ms), or null if that was not recorded. */
   since: number | null;
-  /** Duration of the write probe, in ms, or null if it failed. */
+  /** The duration of the write probe, or null if it failed. */
   latencyMs: number | null;
-  /** The addresses that clients use. Empty or absent if they were not probed, as while the master fails. */
+  /**
+   * The addresses that clients use. Empty if they were not probed, as while the master fails.
+   *
+   * Absent means empty.
+   */
   endpoints?: EndpointAvailability[];
 }
 

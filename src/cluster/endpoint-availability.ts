@@ -23,9 +23,9 @@ const ENDPOINT_PHRASES: Record<EndpointKind, string> = {
 /** Whether clients can use one address while the master accepts writes. */
 export interface EndpointAvailability {
   kind: EndpointKind;
-  /** `HOST:PORT` */
+  /** `HOST:PORT`. */
   address: string;
-  /** Null if the answer is unknown. */
+  /** Null if unknown. */
   ok: boolean | null;
   /** Null unless `ok` is false. */
   cause: (typeof ENDPOINT_FAILURE_CAUSES)[number] | null;

@@ -4,8 +4,9 @@ import type { Severity } from "./finding-codes/finding-definition.ts";
 import { FINDINGS, type AnyFindingCode, type FindingCode } from "./finding-codes/finding-table.ts";
 
 /** A problem or recommendation that a check derived from the observed state of the cluster. */
-export interface Finding extends SuggestedAction {
-  code: FindingCode;
+export interface Finding<Code = FindingCode> extends SuggestedAction {
+  /** The stable code of the [finding](docs/reference/findings.md). */
+  code: Code;
   severity: Severity;
   /** The affected node, or null if the finding concerns the whole cluster. */
   node: NodeId | null;

@@ -26,6 +26,7 @@ const timestamp = () => z.number().min(0).max(Date.UTC(9999, 0));
 
 /** Something that has happened, and that an operator should review once. It never affects health. Times are in Unix ms. */
 export const Incident = z.object({
+  /** The ID for `vedette acknowledge`. */
   id: identifier(),
   kind: z.enum(INCIDENT_KINDS),
   /** When it was detected. */
@@ -142,10 +143,13 @@ export function formatIdTime(time: number): string {
   return new Date(time).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
 }
 
-/** An open incident in `--json` output. `time` is ISO 8601 in UTC. */
+/** An open incident in `--json` output. */
 export interface IncidentJson extends Pick<Incident, "id" | "kind" | "node" | "message">, SuggestedAction {
+  /** When it was detected. */
   time: string;
+  /** How much data is known to be gone, as text. */
   amount: string | null;
+  /** The ID of the safety copy with the node's previous data. */
   safetyCopy: string | null;
 }
 

@@ -3,12 +3,20 @@ import type { NodeId } from "../config/topology.ts";
 /** The keys of one database and type whose names have the same fixed parts. */
 export interface KeyGroup {
   database: number;
-  /** The fixed parts of the names, with `*` for the others, such as `cart:*:items`. Safe for alerts and logs. */
+  /**
+   * The fixed parts of the names, with `*` for the others, such as `cart:*:items`.
+   *
+   * Safe for alerts and logs.
+   */
   pattern: string;
   /** As `TYPE` reports it. */
   type: string;
   keys: number;
-  /** The sum of `MEMORY USAGE`, which estimates the size of a large collection from some of its elements. */
+  /**
+   * The sum of `MEMORY USAGE`.
+   *
+   * That command estimates the size of a large collection from some of its elements.
+   */
   bytes: number;
   /** The bytes that expire neither with their key nor as fields of a hash. */
   bytesWithoutTtl: number;
@@ -40,7 +48,11 @@ export const MAX_LARGE_KEYS = 10;
 
 /** One large key. Its name may be secret, so only an operator's screen may show it. */
 export interface LargeKey extends Pick<KeyGroup, "database" | "pattern" | "type" | "bytes"> {
-  /** The result of `escapeKeyName`. */
+  /**
+   * The name, escaped, and whole up to 64 KiB. **It can contain a secret.**
+   *
+   * The result of `escapeKeyName`.
+   */
   name: string;
   /** Also true for a hash whose fields expire. */
   hasTtl: boolean;

@@ -46,6 +46,7 @@ export interface SwitchoverSchedule {
   epoch: number | null;
   /** The node to promote, or null for the replica that is best at the scheduled time. */
   to: NodeId | null;
+  /** The value of `--reason`. */
   reason: string | null;
   /** The user who scheduled it. */
   by: string;

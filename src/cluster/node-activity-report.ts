@@ -21,14 +21,20 @@ export const CLIENT_HOLDINGS = ClientHoldings.keyof().options;
 
 /** The connections with the same name pattern, user and source host. Replication links belong to no group. */
 const ClientGroup = z.object({
-  /** The fixed parts of the name (`toNamePattern`), or null if the connections have none. */
+  /**
+   * The fixed parts of the name, or null if the connections have none.
+   *
+   * The result of `toNamePattern`.
+   */
   name: z.string().nullable(),
   /** `unknown` if only the slow log names the client. */
   user: z.string(),
   host: z.string(),
   /**
-   * The address of one typical connection, such as `10.0.0.5:50412`, which identifies its process. Null if only the slow
-   * log names the client, because its connections are short-lived.
+   * The address of one typical connection. Null if only the slow log names the client.
+   *
+   * An address such as `10.0.0.5:50412` identifies the process. The slow log alone names a client whose connections
+   * are short-lived.
    */
   address: z.string().nullable(),
   count: z.number(),
@@ -40,8 +46,10 @@ const ClientGroup = z.object({
   lastCommand: z.string().nullable(),
   ...ClientHoldings.shape,
   /**
-   * The address of the connection with the largest holdings, or null if none has any. Unnamed connections from one host
-   * can belong to several processes, so this can be another process than that of `address`.
+   * The address of the connection with the largest holdings, or null if none has any.
+   *
+   * Unnamed connections from one host can belong to several processes, so this can be another process than that of
+   * `address`.
    */
   holderAddress: z.string().nullable().default(null),
 });
@@ -56,7 +64,11 @@ const CommandUsage = z.object({
   meanMs: z.number(),
   /** The part of `share` that is listed in `causes`, because the command's own clients do not cause it. */
   causeShare: z.number().default(0),
-  /** The active connections whose last command this was, the most likely cause first. Redis records no time per client. */
+  /**
+   * The active connections whose last command this was, the most likely cause first.
+   *
+   * Redis records no time per client.
+   */
   likelyClients: z.array(ClientGroup),
 });
 export type CommandUsage = z.infer<typeof CommandUsage>;
@@ -84,7 +96,11 @@ const LoadCause = z.object({
   share: z.number(),
   /** The part of `share` that the server counts as the time of commands. */
   commandShare: z.number(),
-  /** A count or a rate per second, whose unit depends on `kind` (`LOAD_CAUSES`). */
+  /**
+   * The count or rate per second that the finding prints.
+   *
+   * Its unit depends on `kind` (`LOAD_CAUSES`).
+   */
   amount: z.number(),
   /** Only the connections that take part in the work, the most likely cause first. */
   likelyClients: z.array(ClientGroup),
@@ -95,7 +111,7 @@ export type LoadCauseKind = LoadCause["kind"];
 /** What used a node's main thread and connections during an interval. It contains only the fixed parts of client names. */
 export const ActivityReport = z.object({
   node: z.string(),
-  /** `supervisor` if the node refused the connection, so that this is the supervisor's last recorded report. */
+  /** `supervisor` if the node refused the connection, so that this is the last recorded report. */
   source: z.enum(["node", "supervisor"]),
   /** The end of the interval (Unix ms). */
   time: z.number(),
@@ -108,13 +124,14 @@ export const ActivityReport = z.object({
   latencyMs: z.number().nullable(),
   /** The commands that took the most time, in descending order. */
   commands: z.array(CommandUsage),
-  /** In descending order. */
+  /** [Other work](docs/runbooks/overload.md) of the main thread, in descending order. */
   causes: z.array(LoadCause).default([]),
   clients: z.number(),
   maxClients: z.number().nullable(),
   /**
-   * The groups with the most connections, the largest buffers, the most of a holding or the top commands, by descending
-   * count. Null if the clients could not be listed.
+   * The most notable groups, by descending count. Null if the clients could not be listed.
+   *
+   * These are the groups with the most connections, the largest buffers, the most of a holding or the top commands.
    */
   clientGroups: z.array(ClientGroup).nullable(),
 });

@@ -6,15 +6,16 @@ import type { Snapshot } from "./snapshot.ts";
 /** The product, version and build ID that a server reports. */
 export interface ServerBuild extends Release {
   /**
-   * The build ID. It also differs between two packages of the same version, for example after a distribution
-   * patch.
+   * The build ID.
+   *
+   * It also differs between two packages of the same version, for example after a distribution patch.
    */
   build: string | null;
 }
 
 /** The build of an installed server binary, which a node would run after a restart. */
 export interface InstalledServerBuild extends ServerBuild {
-  /** The product name that the server reports, such as `Redis` or `Valkey`. */
+  /** Such as `Redis` or `Valkey`. */
   product: string;
 }
 

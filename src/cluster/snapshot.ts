@@ -379,6 +379,16 @@ export interface FailoverPauseStatus {
   until: number;
 }
 
+/** Whether the Sentinels can authorize a failover. */
+export interface Quorum {
+  /** Enough Sentinels are reachable, and none reports that it lacks a quorum. Also false while it is unknown. */
+  ok: boolean;
+  /** The votes that a failover needs: the majority, or the configured quorum if that is higher. */
+  needed: number;
+  /** The number of Sentinels that replied. */
+  reachable: number;
+}
+
 /**
  * The state of the cluster at one moment, as collected by `collectSnapshot`. Checks evaluate it afterwards. A
  * dead node is recorded as a value and never causes an exception.
@@ -393,10 +403,7 @@ export interface Snapshot extends Omit<ProcessAndStoredState, "processes"> {
   master: (Address & { node: NodeId | null }) | null;
   /** The highest config epoch that any Sentinel reports. */
   epoch: number | null;
-  /**
-   * How many Sentinels a failover needs, how many are reachable, and whether a failover can be authorized.
-   */
-  quorum: { ok: boolean; needed: number; reachable: number };
+  quorum: Quorum;
   nodes: RedisStatus[];
   sentinels: SentinelStatus[];
   /** Set if the observing process was waiting for a CPU most of the time, so that its timeouts prove nothing. */

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../base/json-header.ts";
 import { findNode, isHiddenNode, type NodeId, type Topology } from "../config/topology.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
 import type { Availability, AvailabilityAnswer, WriteAvailability } from "./availability.ts";
@@ -12,47 +13,62 @@ import type {
   SentinelStatus,
   Snapshot,
   SupervisorStatus,
+  Quorum,
 } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
 import { toSwitchoverScheduleJson, type SwitchoverScheduleJson } from "./switchover-schedule.ts";
 import { listOpenIncidents, toIncidentJson, type IncidentJson } from "./incident.ts";
 
-/**
- * The output of `vedette status --json`. Within one `schema` version, fields may be added but are never
- * renamed or removed.
- */
-export interface StatusJson {
-  schema: 1;
-  cluster: string;
-  /** When the status was observed, as an ISO 8601 time in UTC. */
+/** The fields that the outputs of `vedette status` and `vedette sentinel-status` share. */
+export interface SentinelConsensusJson extends JsonHeader {
   observedAt: string;
-  /** Whether the master accepts writes. `since` is an ISO 8601 time in UTC. */
-  writes: Required<Omit<WriteAvailability, "since">> & { since: string | null };
+  /**
+   * The master that the Sentinels give to clients. Null unless a majority of the configured Sentinels reports the
+   * same one.
+   */
+  master: NamedAddress | null;
+  /** The highest config epoch that any Sentinel reports. Every failover increases it. */
+  epoch: number | null;
+  /** Whether the Sentinels can run a failover. */
+  quorum: Quorum;
+}
+
+/** The output of `vedette status --json`. */
+export interface StatusJson extends SentinelConsensusJson {
+  /** Whether the master accepts writes. */
+  writes: Required<Omit<WriteAvailability, "since">> & {
+    /** The start of the outage, if the supervisor recorded it. */
+    since: string | null;
+  };
   /** Whether a new client can discover the master through a Sentinel. */
   discovery: AvailabilityAnswer;
   /** Whether the Sentinels would promote a replica if the master failed now. */
   failover: AvailabilityAnswer;
-  /** The master that a majority of the Sentinels reports. Without a majority, see `writes.node`. */
-  master: NamedAddress | null;
-  epoch: number | null;
-  quorum: { ok: boolean; needed: number; reachable: number };
   /** The entries in `hosts`. Empty with other runtimes. */
   hosts: HostJson[];
+  /** All configured data nodes, running or not. */
   nodes: NodeJson[];
+  /** All configured Sentinels, running or not. */
   sentinels: SentinelJson[];
-  /** The active failover pause, or null. Times are ISO 8601 in UTC. */
+  /** The active failover pause. */
   pause: { by: string; reason: string; since: string; until: string } | null;
-  /** The scheduled switchover, or the last one if it was dropped or failed. */
+  /** It stays if the switchover was dropped or failed. */
   scheduledSwitchover: SwitchoverScheduleJson | null;
-  /** The auxiliary services, in startup order. */
+  /**
+   * The proxy, the console and the monitoring services.
+   *
+   * They are in startup order.
+   */
   monitoring: { name: string; kind: AuxServiceKind; state: "up" | "down" | "missing"; url: string }[];
+  /** Errors come first. */
   findings: Finding[];
-  /** The incidents that nobody has acknowledged, oldest first. */
+  /** The open incidents, oldest first. */
   incidents: IncidentJson[];
 }
 
-/** An address and the node that it belongs to. `node` is null if the address is not in the topology. */
+/** An address and the node that it belongs to. */
 export interface NamedAddress {
+  /** Null if the address is not a node of this cluster. */
   node: NodeId | null;
   host: string;
   port: number;
@@ -63,36 +79,48 @@ export interface HostJson {
   address: string;
   /** `agent-down` if only the host's data node or Sentinel replies. */
   state: "up" | "agent-down" | "unreachable";
-  /** Why the agent does not reply, or null. */
+  /** Why the agent does not reply. */
   reason: string | null;
   supervisor: "running" | "stopped" | "hung" | "unknown";
 }
 
 /** The process of a data node or Sentinel. */
 interface ProcessJson {
+  /** The process ID on its host. */
   pid: number | null;
-  /** True if the user started the process and has not stopped it since. */
+  /** The process was started and has not been stopped since. */
   shouldRun: boolean;
   uptimeSeconds: number | null;
 }
 
 export interface NodeJson extends ProcessJson {
+  /** A name is not a role: after a failover, `redis-master` may be a replica. */
   node: NodeId;
-  /** The name of the node's entry in `hosts`. Null with other runtimes. */
+  /** The name of its entry in `hosts`. Null with other runtimes. */
   hostName: string | null;
   host: string;
   port: number;
+  /** A `waiting` node is in safe start. */
   state: NodeState;
+  /** As the node reports it. */
   role: "master" | "replica" | null;
   /** True if the Sentinels do not announce this replica to clients (`replica-announced no`). */
   hidden: boolean;
+  /** A replica's link to the master. */
   link: "up" | "sync" | "down" | null;
+  /** The replication offset. */
   offset: number | null;
+  /** How far the replica is behind the master. Null if the offsets are not comparable. */
   lagBytes: number | null;
+  /** The time since the replica last received data from the master, or since its link went down. */
   lagSeconds: number | null;
+  /** `used_memory` from `INFO`. */
   memoryBytes: number | null;
+  /** The connected clients, including Vedette. */
   clients: number | null;
+  /** Commands per second, including replicated ones. */
   opsPerSecond: number | null;
+  /** The server version. */
   version: string | null;
   /** Null unless the node is loading, syncing or saving its data set. */
   progress: Progress | null;
@@ -100,12 +128,17 @@ export interface NodeJson extends ProcessJson {
 
 export interface SentinelJson extends ProcessJson {
   node: NodeId;
+  /** The name of its entry in `hosts`. Null with other runtimes. */
   hostName: string | null;
   host: string;
   port: number;
+  /** The Sentinel replied. */
   up: boolean;
+  /** The master that this Sentinel gives to clients. */
   master: NamedAddress | null;
+  /** Its config epoch. */
   epoch: number | null;
+  /** Its flags for the master, such as `s_down`, `o_down` and `failover_in_progress`. */
   flags: string[];
 }
 
@@ -159,8 +192,30 @@ export function toStatusJson(
   };
 }
 
+/** The output of `vedette sentinel-status --json`. */
+export interface SentinelStatusJson extends SentinelConsensusJson {
+  sentinels: SentinelDetailsJson[];
+}
+
+interface SentinelDetailsJson extends SentinelJson {
+  /** Why it did not reply. */
+  reason: string | null;
+  /** The result of `SENTINEL CKQUORUM`. */
+  quorumOk: boolean | null;
+  /** The reply to `SENTINEL CKQUORUM`. */
+  quorumMessage: string | null;
+  /** The Sentinel is in TILT mode. */
+  tilt: boolean;
+  /** Its effective down-after. */
+  downAfterMs: number | null;
+  /** The replicas that it knows. */
+  replicas: (NamedAddress & { flags: string[]; linkUp: boolean; priority: number; offset: number | null })[];
+  /** The other Sentinels that it knows. */
+  peers: { host: string; port: number; up: boolean; lastPingReplyMs: number | null }[];
+}
+
 /** Converts a snapshot to the output of `vedette sentinel-status --json`. */
-export function toSentinelStatusJson(topology: Topology, snapshot: Snapshot) {
+export function toSentinelStatusJson(topology: Topology, snapshot: Snapshot): SentinelStatusJson {
   const { cluster, observedAt, master, epoch, quorum, sentinels } = snapshot;
   return {
     schema: 1,

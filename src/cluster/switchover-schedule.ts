@@ -1,5 +1,4 @@
 import { formatDuration, formatZonedTime } from "../base/units.ts";
-import type { NodeId } from "../config/topology.ts";
 import { getReportedMasterIdOrAddress } from "./cluster-view.ts";
 import type { SwitchoverSchedule } from "./maintenance-status.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -10,15 +9,10 @@ import type { Snapshot } from "./snapshot.ts";
  */
 export const SWITCHOVER_GRACE_MS = 2 * 60_000;
 
-/** A schedule in `--json` output. `at` is an ISO 8601 time in UTC. */
-export interface SwitchoverScheduleJson {
+/** A schedule in `--json` output. */
+export interface SwitchoverScheduleJson extends Omit<SwitchoverSchedule, "id" | "at" | "epoch"> {
+  /** The scheduled time. */
   at: string;
-  from: string;
-  to: NodeId | null;
-  reason: string | null;
-  by: string;
-  state: SwitchoverSchedule["state"];
-  error: string | null;
 }
 
 /** Converts a schedule to its `--json` form. */

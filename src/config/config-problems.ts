@@ -10,7 +10,7 @@ export interface ConfigProblem {
   level: "error" | "info";
   /** The file's path, formatted for display. */
   file: string;
-  /** The 1-based line number; null if the problem has no position in the file. */
+  /** Lines and columns start at 1. Null if the problem has no position in the file. */
   line: number | null;
   column: number | null;
   /** The dotted key, such as `sentinel.quorum`; null if the problem concerns the entire file. */

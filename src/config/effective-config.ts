@@ -10,8 +10,9 @@ import { listStaticDirectives } from "./additional-users.ts";
 export interface EffectiveSettingRow {
   /** The dotted path of the key in the configuration file, such as `redis.config.maxmemory`. */
   key: string;
+  /** The effective value. Secrets are hidden. */
   value: string;
-  /** A human-readable description of where the value came from. */
+  /** The value's source, such as `default`, `profile store` or `vedette.yaml:12:3`. */
   origin: string;
 }
 

@@ -6,9 +6,9 @@ import type { Context } from "./context.ts";
 export interface ConfirmationPrompt {
   text: string;
   /**
-   * The required confirmation. `name`: the user must type the cluster's name; used for irreversible
-   * operations. `name-interactive`: the same, but `--yes` is not accepted, because a flag in a script is no
-   * decision about this particular case.
+   * With `name`, the user must type the cluster name. `name-interactive` also does not accept `--yes`.
+   *
+   * `name` is for irreversible operations, and `name-interactive` for cases that a flag in a script cannot decide.
    */
   answer: "yes" | "name" | "name-interactive";
 }
@@ -31,8 +31,10 @@ export interface Impact {
   /** `destructive` if writes fail or data can be lost. */
   severity: "disruptive" | "destructive";
   /**
-   * A clause, starting in lowercase and without a final period. `assertImpactsConfirmed` compares it, so apart
-   * from quantities it must not change while the cluster is stable.
+   * The effect as a clause.
+   *
+   * It starts in lowercase and has no final period. `assertImpactsConfirmed` compares it, so apart from quantities it
+   * must not change while the cluster is stable.
    */
   text: string;
 }
@@ -51,6 +53,7 @@ export function createDestructiveImpact(area: Impact["area"], text: string): Imp
 export interface OperationPreview {
   /** One clause for each step, in order. */
   steps: string[];
+  /** The expected effects on clients. Empty for a harmless plan. */
   impacts: Impact[];
 }
 
@@ -61,7 +64,13 @@ export interface OperationPreview {
  * The operation defines the prompt, so that no interface can omit it. `On` is the context type, which is
  * narrower for operations that cannot reach any node.
  */
-export interface Operation<Request, Plan extends object, Result extends object, On = Context> {
+export interface Operation<
+  Request,
+  Plan extends object,
+  Result extends object,
+  On = Context,
+  Json extends object = Result,
+> {
   /**
    * Plans the operation without changing anything. Throws with the reason if it is currently not allowed.
    * @param isShown true if the plan will be displayed. If false, an operation without a prompt may return an
@@ -82,7 +91,7 @@ export interface Operation<Request, Plan extends object, Result extends object, 
    */
   run: (ctx: On, request: Request, plan: Plan, signal: AbortSignal) => Promise<Result>;
   /** Converts a result to its `--json` form. If omitted, the result itself is used. */
-  toJson?: (result: Result) => object;
+  toJson?: (result: Result) => Json;
 }
 
 /**

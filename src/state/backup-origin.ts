@@ -7,8 +7,10 @@ import { toSingleLine } from "../base/errors.ts";
  */
 export const BackupOrigin = z.object({
   /**
-   * The ID of the cluster's state directory. It is generated once and moves with the directory. The format is
-   * restricted because the ID appears in commands suggested to the operator.
+   * The ID of the cluster's state directory.
+   *
+   * It is generated once and moves with the directory. The format is restricted because the ID appears in commands
+   * suggested to the operator.
    */
   id: z.string().regex(/^[\w-]{1,64}$/),
   /** The cluster's location when the origin was recorded. For display only. */

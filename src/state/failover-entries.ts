@@ -31,15 +31,17 @@ export type Divergence = z.infer<typeof Divergence>;
 /** An event that can lose writes: a failover, or a start as master without a clean stop. Times are in Unix ms. */
 export const FailoverEntry = z.object({
   id: z.string().regex(/^[\w-]+$/),
-  /** The config epoch. Null for a master's restart. */
+  /** The config epoch. Null for a master's restart, such as after a power cut. */
   epoch: z.number().nullable(),
   /** True if epochs are missing before this one, until evidence shows that no other failover has used them. */
   hasGap: z.boolean(),
-  /** The old and the new master, or null if unknown. */
+  /** The old master, or null if unknown. */
   from: z.string().nullable(),
+  /** The new master, or null if unknown. */
   to: z.string().nullable(),
-  /** When the entry was created, and when it last gained evidence. */
+  /** When the entry was created. */
   at: z.number(),
+  /** When it last gained evidence. */
   updatedAt: z.number(),
   divergence: Divergence.nullable(),
   /** How far the old master's offset was seen beyond the divergence point, in bytes. */
@@ -48,7 +50,7 @@ export const FailoverEntry = z.object({
   hasKeptRunning: z.boolean().optional(),
   /** The start of the wait for the old master's safety copy, after its resync (Unix ms). */
   copyDueAt: z.number().optional(),
-  /** Whether the failover lost writes. It is "unknown" until another answer is proven. */
+  /** Whether the failover lost writes. It is `unknown` until another answer is proven. */
   answer: z.enum(["none", "lost", "unknown"]),
   /** True if the answer is "none" for the application, but writes of a drill were lost. */
   hasLostDrillWrites: z.boolean().optional(),

@@ -12,17 +12,20 @@ export const HISTORY_MAX_BYTES = 10_000_000;
 export interface RecordedPromotionCandidate {
   node: NodeId;
   /**
-   * The `replica-priority`. Sentinel prefers the lowest value above 0 and never promotes a replica with 0.
+   * The `replica-priority`.
+   *
+   * Sentinel prefers the lowest value above 0 and never promotes a replica with 0.
    */
   priority: number | null;
-  /** The replication offset, in bytes. */
+  /** The replication offset. */
   offset: number | null;
   runId: string | null;
   /** True if the replication link to the old master was up. */
   linked: boolean | null;
   /**
-   * The approximate lag behind the old master, in bytes. The old master's offset was observed up to 2 s
-   * before it failed, so later writes are not counted.
+   * The approximate lag behind the old master, whose offset was observed up to 2 s before it failed.
+   *
+   * Later writes are not counted.
    */
   lagBytes: number | null;
 }
@@ -106,7 +109,7 @@ export interface HistoryEvent {
   atShutdown?: true;
   /** The availability periods that this event ends or saves. */
   periods?: RecordedPeriod[];
-  /** The initiator, such as `vedette up` or `supervisor`. */
+  /** The command or process that recorded the event, such as `vedette up` or `supervisor`. */
   by: string;
 }
 

@@ -10,23 +10,30 @@ import type { ClusterStore, StateRecord, StoredBlob } from "./cluster-store.ts";
  */
 const lostWritesSchema = z.object({
   schema: z.literal(1),
+  /** The ID of the failover's entry. */
   id: z.string().regex(/^[\w-]+$/),
   /** When the writes were saved. */
   at: z.number(),
+  /** The config epoch of the failover. */
   epoch: z.number(),
+  /** The old master. */
   node: z.string(),
+  /** The new master. */
   to: z.string(),
   /** The start and end of the period in which the writes were made. */
   from: z.number(),
   until: z.number(),
+  /** The number of saved writes. */
   commands: z.number(),
+  /** Their size. */
   bytes: z.number(),
   /** How many writes have been replayed. `commands` and `bytes` count only the remaining ones. */
   replayed: z.number().optional(),
   /** Why more writes may be lost than were saved, or null if the count is exact. */
   incompleteReason: z.string().nullable(),
-  /** Why the master was replaced (`cause`), and what would have prevented the loss (`advice`). */
+  /** Why the master was replaced. */
   cause: z.string(),
+  /** What would have prevented the loss. */
   advice: z.union([z.string().overwrite(sanitizeRemoteText), REMOTE_REMEDY_SCHEMA]),
 });
 export type LostWrites = z.infer<typeof lostWritesSchema>;

@@ -74,11 +74,19 @@ const restoreRecordSchema = z.object({
   previousData: previousDataSchema.nullable(),
   /** One entry for each rollback of a cluster that had started. */
   rolledBackData: z.array(rolledBackDataSchema),
-  /** The node that receives the restored data or, once a rollback has started, that loads the previous data. */
+  /**
+   * The node that receives the restored data.
+   *
+   * Once a rollback has started, the node that loads the previous data.
+   */
   master: z.string(),
   /** The master before the restore, or null if it was unknown. */
   previousMaster: z.string().nullable(),
-  /** The Sentinels' config epoch after the restore. It is higher than any recorded epoch. */
+  /**
+   * The Sentinels' config epoch after the restore.
+   *
+   * It is higher than any recorded epoch.
+   */
   epoch: z.number(),
   keys: keyCountsSchema,
   /** The number of keys with a TTL, per database. */

@@ -6,11 +6,20 @@ import { advise, vedette } from "../base/remedy.ts";
 
 /** The result of a requested failover. Durations are in ms since the request. */
 export interface RequestedFailoverResult {
+  /** The node that the Sentinels promoted. */
   promoted: NodeId;
+  /** The new config epoch. */
   epoch: number;
   /** The time of the failover request (Unix time in ms). */
   requestedAt: number;
-  durationsMs: { requested: number; promoted: number; propagated: number };
+  durationsMs: {
+    /** Until a Sentinel accepted the request. */
+    requested: number;
+    /** Until the promotion. */
+    promoted: number;
+    /** Until the other Sentinels and replicas knew the new master. */
+    propagated: number;
+  };
 }
 
 /** The original value of a setting that a switchover has changed, or may change. */
@@ -48,23 +57,30 @@ export interface SwitchoverRecord {
 
 /** The measurements taken while the master role moved. */
 export interface MasterMoveMeasurements extends RequestedFailoverResult {
-  /** True if the Sentinel ran a coordinated failover, and false if Vedette paused writes itself. */
+  /**
+   * True for a coordinated failover on Valkey 9, in which `durationsMs.requested` is 0. False if Vedette paused
+   * writes itself.
+   */
   coordinated: boolean;
+  /** The replicas before the promotion. */
   candidates: RecordedPromotionCandidate[];
   /** How long writes were paused on the old master. */
   pausedMs: number;
-  /**
-   * The replication offset at which writes were paused. `demotionOffset` is the old master's offset at its
-   * demotion. Both are in bytes.
-   */
+  /** The old master's replication offset when writes stopped. */
   offset: number;
+  /** Its replication offset when it was demoted. */
   demotionOffset: number | null;
-  /** 0 if the new master had caught up, and no write happened between the pause and the demotion; null if that could not be verified. */
+  /**
+   * 0 if no write was lost, or null if that could not be verified.
+   *
+   * 0 means that the new master had caught up, and that no write happened between the pause and the demotion.
+   */
   lost: 0 | null;
   /**
-   * The phases in ms: until the candidate caught up, a Sentinel accepted the request, the candidate was
-   * promoted, and the other nodes were notified. `caughtUp` is measured from the pause, the others from
-   * `requestedAt`. In a coordinated failover, that is when the old master asked the candidate to take over.
+   * `caughtUp` is the time from the pause until the replica had caught up. The others are measured from
+   * `requestedAt`.
+   *
+   * In a coordinated failover, that is when the old master asked the candidate to take over.
    */
   durationsMs: { caughtUp: number } & RequestedFailoverResult["durationsMs"];
 }

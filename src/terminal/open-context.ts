@@ -114,11 +114,16 @@ export async function openContextForPlan(
  * Returns an operation that generates the missing secrets after the confirmation, and then runs with them.
  * @param installSecrets first writes the secrets that must not be generated
  */
-export function withGeneratedSecrets<Request, Plan extends object, Result extends object>(
+export function withGeneratedSecrets<
+  Request,
+  Plan extends object,
+  Result extends object,
+  Json extends object,
+>(
   { io, options }: Pick<Invocation, "io" | "options">,
-  operation: Operation<Request, Plan, Result>,
+  operation: Operation<Request, Plan, Result, Context, Json>,
   installSecrets?: () => Promise<void>,
-): Operation<Request, Plan, Result> {
+): Operation<Request, Plan, Result, Context, Json> {
   return {
     ...operation,
     run: async ({ topology }, ...args) => {

@@ -12,7 +12,13 @@ interface DeleteResult {
   secret: string;
 }
 
-const deleteOperation: Operation<{ costs: boolean }, { steps: string[] }, DeleteResult> = {
+const deleteOperation: Operation<
+  { costs: boolean },
+  { steps: string[] },
+  DeleteResult,
+  Context,
+  { gone: string[] }
+> = {
   propose: async (_, { costs }) => ({
     plan: { steps: ["delete a"] },
     question: costs ? { text: "Delete a?", answer: "yes" } : null,

@@ -1,5 +1,10 @@
 import type { Context } from "../engine/context.ts";
-import { assertImpactsConfirmed, type Operation } from "../engine/operation.ts";
+import {
+  assertImpactsConfirmed,
+  type Operation,
+  type ConfirmationPrompt,
+  type OperationPreview,
+} from "../engine/operation.ts";
 import type { Invocation } from "./command.ts";
 import { confirmAction, printJson, type Io } from "./io.ts";
 import { NO_COLORS, type Colors } from "./colors.ts";
@@ -37,6 +42,19 @@ export interface OperationPresenter<Plan, Result> {
   afterResult?: (result: Result) => void | Promise<void>;
 }
 
+/** The fields that `--dry-run --json` prints after those of an operation's plan. */
+export interface PlanSummaryJson {
+  /** The confirmation that the command would ask for. */
+  question: ConfirmationPrompt | null;
+  /**
+   * Only for `up`, `restart`, `start`, `stop`, `switchover`, `pause`, `resume` and `acknowledge`, and not for `up`
+   * and `restart` on Kubernetes.
+   */
+  preview: OperationPreview | undefined;
+  /** The plan as text. */
+  output: string;
+}
+
 /**
  * Shows an operation's plan, prompts for confirmation if required, runs the operation and prints the result.
  * Handles `--dry-run`, `--json` and `--yes` for all commands that change a cluster.
@@ -53,7 +71,7 @@ export async function runOperationInCli<
 >(
   { io, options }: Pick<Invocation, "io" | "options">,
   ctx: On,
-  operation: Operation<Request, Plan, Result, On>,
+  operation: Operation<Request, Plan, Result, On, object>,
   request: Request,
   presenter: OperationPresenter<Plan, Result>,
   confirm = confirmAction,
@@ -66,7 +84,8 @@ export async function runOperationInCli<
       presenter.plan?.(plan, colors) || question?.text || "nothing to do";
     if (options.json === true) {
       const preview = await operation.preview?.(ctx, request, plan);
-      printJson(io, { schema: 1, cluster, ...plan, question, preview, output: renderPlan(NO_COLORS) });
+      const summary: PlanSummaryJson = { question, preview, output: renderPlan(NO_COLORS) };
+      printJson(io, { schema: 1, cluster, ...plan, ...summary });
     } else io.out(renderPlan(io.colors));
     return 0;
   }

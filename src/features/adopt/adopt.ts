@@ -94,6 +94,7 @@ export interface AdoptRequest {
 export interface AdoptResult extends AdoptionWarningsAndProblems {
   /** The current master: a node, or `HOST:PORT` of the old server. */
   master: string | null;
+  /** The old server's address. */
   server: string;
   /** The key counts of the old server and the cluster. Null if they no longer replicate from each other. */
   keys: AdoptionKeyCounts | null;

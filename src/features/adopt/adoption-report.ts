@@ -2,8 +2,9 @@ import { describeError, VedetteError } from "../../base/errors.ts";
 
 /** The problems and warnings to report when an adoption is finished or rolled back. */
 export interface AdoptionWarningsAndProblems {
-  /** Messages about state that could not be restored or secured. Any entry makes the command fail. */
+  /** Anything that could not be restored or secured, with the command to run. Any entry makes the exit code 1. */
   problems: string[];
+  /** Removed users, and passwords to rotate. */
   warnings: string[];
 }
 

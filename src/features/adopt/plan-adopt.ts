@@ -5,11 +5,9 @@ import type { PreflightReport } from "../upgrade/preflight/preflight-report.ts";
 
 export interface AdoptPlan {
   server: string;
-  /**
-   * The number of keys in all databases of the external server; `bytes` is its memory usage. Both are null if
-   * the server was not queried.
-   */
+  /** The old server's key count in all databases. Null if it was not queried. */
   keys: number | null;
+  /** Its memory usage. */
   bytes: number | null;
   /**
    * Set only for a rollback: true if the cluster detaches from the external server, false if that server

@@ -20,7 +20,7 @@ import {
   completeInternalPasswordRotation,
   commitPasswordRotationOperation,
   type PasswordRotationOptions,
-  type PasswordRotationOutcome,
+  type PasswordRotationResult,
 } from "../security/password-rotation.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
@@ -114,7 +114,7 @@ export async function finishRevokingExternalAccess(
 export const commitRotationOrRevocationOperation: Operation<
   PasswordRotationOptions,
   PasswordRotationRecord,
-  { state: PasswordRotationOutcome } & AdoptionWarningsAndProblems
+  PasswordRotationResult & AdoptionWarningsAndProblems
 > = {
   propose: async (ctx, request, isShown) => {
     const { plan } = await commitPasswordRotationOperation.propose(ctx, request, isShown);

@@ -59,8 +59,15 @@ export function formatLabeledWindow(window: LabeledWindow): string {
   return `${formatWindow(window)} (${window.name}, ${window.relation})`;
 }
 
+/** An AOF archive in `--json` output. */
+export interface ArchiveJson {
+  bytes: number;
+  /** The recoverable time ranges. `name` identifies the cluster. */
+  spans: { from: string; until: string; name: string }[];
+}
+
 /** Returns the archive's total size and recoverable time ranges for JSON output. */
-export function toArchiveJson(owner: BackupOwnerIdentity, chains: readonly ArchiveChain[]) {
+export function toArchiveJson(owner: BackupOwnerIdentity, chains: readonly ArchiveChain[]): ArchiveJson {
   return {
     bytes: chains.reduce((sum, chain) => sum + getAofChainBytes(chain), 0),
     spans: listLabeledWindows(owner, chains).map((window) => ({

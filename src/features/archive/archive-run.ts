@@ -16,14 +16,17 @@ import type { AofArchiveRunContext } from "./extend-chain.ts";
 
 export interface AofArchiveRunResult {
   cluster: string;
+  /** The backup store. */
   location: string;
+  /** The name of the archive chain. */
   chain: string;
+  /** The node whose AOF was archived. */
   node: string;
   /** The chain's time range (Unix time in ms), and the parts of it that can be restored. */
   from: number;
   until: number;
   spans: RecoveryWindow[];
-  /** The stored size of the chain, in bytes. */
+  /** The stored size of the chain. */
   bytes: number;
   /** The bytes that this run stored. */
   addedBytes: number;

@@ -12,7 +12,7 @@ export interface ArchiveSummary {
   restorableMs: number;
   /** The time in that period that lies between two restorable ranges. */
   gapMs: number;
-  /** The stored bytes per day, from the last day of the archive; null if it is too short. */
+  /** The estimated growth, from the last day of the archive. Null if the archive is younger than 30 s. */
   bytesPerDay: number | null;
 }
 

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { StoreFullError } from "../backup/store/store-space.ts";
 import { deleteExpiredChains } from "./archive-upkeep.ts";
 import { runArchiveWorker } from "./archive-worker.ts";
@@ -9,6 +10,15 @@ import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openLowPriorityBackupContext } from "../backup/open-backups.ts";
 import { renderAofArchiveResult } from "./render-archive.ts";
+import type { AofArchiveRunResult } from "./archive-run.ts";
+
+/** The output of `vedette backup archive --json`. */
+export interface ArchiveRunJson extends JsonHeader, Omit<AofArchiveRunResult, "from" | "until" | "spans"> {
+  from: string;
+  until: string;
+  /** The recoverable parts of the chain, which lasts from `from` to `until`. */
+  spans: { from: string; until: string }[];
+}
 
 /** Implements `vedette backup archive`: adds new AOF data to the point-in-time recovery archive. */
 export async function runBackupArchiveCommand(invocation: Invocation): Promise<number> {
@@ -25,7 +35,12 @@ export async function runBackupArchiveCommand(invocation: Invocation): Promise<n
   });
   if (result.newChainReason !== null) await deleteExpiredChains(ctx, store, signal);
   if (options.json)
-    printJson(io, { schema: 1, ...result, ...toWindowJson(result), spans: result.spans.map(toWindowJson) });
+    printJson(io, {
+      schema: 1,
+      ...result,
+      ...toWindowJson(result),
+      spans: result.spans.map(toWindowJson),
+    } satisfies ArchiveRunJson);
   else io.out(renderAofArchiveResult(result));
   return 0;
 }

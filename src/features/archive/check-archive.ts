@@ -162,8 +162,22 @@ export async function recordArchiveDamage(
   });
 }
 
+/** The result of a check in `--json` output. */
+export interface ArchiveCheckJson {
+  /** The damaged chains. */
+  archiveDamage: (Omit<DamageReport, "restorableUntil"> & {
+    /** The last time that the chain can restore. */
+    restorableUntil: string | null;
+  })[];
+  /**
+   * The chains that were not compared with the store. `reason` is the store's error, or null for an old chain of a
+   * large archive.
+   */
+  uncheckedChains: ArchiveCheck["unchecked"];
+}
+
 /** Returns the fields of `backup list --json` and `backup verify --json` that describe a check. */
-export function toArchiveCheckJson({ damage, unchecked }: ArchiveCheck) {
+export function toArchiveCheckJson({ damage, unchecked }: ArchiveCheck): ArchiveCheckJson {
   return {
     archiveDamage: damage.map(({ restorableUntil, ...report }) => ({
       ...report,

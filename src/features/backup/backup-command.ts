@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
@@ -12,6 +13,14 @@ import { createBackup } from "./create-backup.ts";
 import { openLowPriorityBackupContext } from "./open-backups.ts";
 import { renderBackupResult, toDisplayPath } from "./render-backups.ts";
 import { triggerScheduledBackup, recordScheduledBackupSuccess } from "./scheduled-backup.ts";
+
+/** The output of `vedette backup --scheduled --json`. */
+export interface ScheduledBackupJson extends JsonHeader {
+  /** When the supervisor started the backup. */
+  at: string;
+  /** Null, because a failed backup is reported as an error. */
+  error: string | null;
+}
 
 /** Implements `vedette backup --scheduled`: asks the supervisor to run the scheduled backup now. */
 async function requestScheduledBackup({ io, options }: Invocation): Promise<number> {
@@ -39,7 +48,7 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
       cluster: ctx.topology.name,
       at: new Date(result.at).toISOString(),
       error: result.error,
-    });
+    } satisfies ScheduledBackupJson);
   else
     io.out(
       `the scheduled backup was created and old backups were pruned; run ${formatAdvice(vedette`backup list`)} to see the result`,

@@ -18,35 +18,40 @@ const MAX_DATABASES = 1_000_000;
 
 /** A key that was sampled at the time of the snapshot. */
 const sampledKeySchema = z.object({
-  /** The database number. */
   db: countSchema,
   key: z.string(),
   type: z.string(),
-  /** A digest of the value that does not depend on the server's internal encoding or ordering. */
+  /** A digest of the value that does not depend on its encoding or ordering. */
   digest: z.string(),
   /** Unix time in ms, or -1 if the key has no TTL. */
   expiresAt: z.number(),
-  /**
-   * Present only for a hash in which a field has a TTL. `lastExpiresAt` is Unix time in ms, or -1 if any
-   * field has no TTL.
-   */
-  fieldTtls: z.object({ digest: z.string(), lastExpiresAt: z.number() }).optional(),
+  /** Only for a hash in which a field has a TTL. */
+  fieldTtls: z
+    .object({
+      /** A digest of the field TTLs. */
+      digest: z.string(),
+      /** When the last field expires (Unix time in ms), or -1 if a field has no TTL. */
+      lastExpiresAt: z.number(),
+    })
+    .optional(),
 });
 export type SampledKey = z.infer<typeof sampledKeySchema>;
 
 /** The contents that the source node reported at the exact time of the snapshot. */
 const ExpectedContents = z.object({
-  /** The key count per database (`db0` → n), including expired keys that were not yet deleted. */
+  /** The key count by database, such as `db0`, including expired keys that were not yet deleted. */
   keys: countsPerDatabaseSchema,
   /** The number of keys with a TTL, per database. */
   expires: countsPerDatabaseSchema,
   /**
-   * The number of hashes in which a field has a TTL, per database. A hash is deleted when its last field
-   * expires.
+   * The number of hashes in which a field has a TTL, per database.
+   *
+   * A hash is deleted when its last field expires.
    */
   hashesWithFieldTtls: countsPerDatabaseSchema.default({}),
-  /** The replication offset of the source, in bytes. */
+  /** The replication offset of the snapshot. */
   offset: z.number().nullable(),
+  /** The replication ID of the snapshot. */
   replId: displayTextSchema.nullable(),
   samples: z.array(sampledKeySchema),
 });
@@ -65,25 +70,36 @@ export function countVolatileKeys({ keys, expires, hashesWithFieldTtls }: KeyCou
 
 /** The result of loading the backup into a scratch server. */
 const BackupVerification = z.object({
+  /** The backup loaded and matched its source. */
   ok: z.boolean(),
-  /** When the verification ran (ISO 8601, UTC). */
   at: displayTextSchema,
   /** The mismatches that were found; empty if verification passed. */
   problems: z.array(displayTextSchema),
+  /** The key count by database after loading. */
   keys: countsPerDatabaseSchema,
   /**
-   * The number of sampled keys that were compared. Excludes expired keys, hashes with expired fields and
-   * unknown types.
+   * The number of sampled keys that were compared.
+   *
+   * Excludes expired keys, hashes with expired fields and unknown types.
    */
   samples: z.number(),
-  /** A digest of all keys without a key TTL or field TTL; null if only samples were read. */
+  /** With `--full`: a digest of all keys of a known type that have no key TTL or field TTL. */
   digest: z.string().nullable(),
+  /** The duration of the verification. */
   ms: z.number(),
-  /**
-   * The conditions of the load (`computeLoadFingerprint`), and the memory that the data then used, in bytes. Absent if
-   * no server has loaded the backup, and in older manifests.
-   */
-  load: z.object({ fingerprint: displayTextSchema, memoryBytes: countSchema }).optional(),
+  /** Absent if no server has loaded the backup, and in older manifests. */
+  load: z
+    .object({
+      /**
+       * A hash of the server's version and settings.
+       *
+       * The result of `computeLoadFingerprint`.
+       */
+      fingerprint: displayTextSchema,
+      /** The memory that the loaded data used. */
+      memoryBytes: countSchema,
+    })
+    .optional(),
 });
 export type BackupVerification = z.infer<typeof BackupVerification>;
 
@@ -95,7 +111,10 @@ const MANIFEST_SCHEMA_VERSION = 2;
  */
 const manifestFieldsSchema = z.object({
   schema: z.literal(MANIFEST_SCHEMA_VERSION),
-  /** `dump-YYYYMMDD-HHMMSS`, in the local time of the host that created the backup. A suffix may follow. */
+  /**
+   * `dump-YYYYMMDD-HHMMSS` in the creating host's local time, with a suffix for further backups in the same second,
+   * or while a host is unreachable.
+   */
   id: z.string().regex(/^dump-[\w-]+$/),
   /**
    * The name of the data file in the same store: `ID.rdb`, plus `.gz` if compressed and `.age` if encrypted.
@@ -104,7 +123,7 @@ const manifestFieldsSchema = z.object({
   cluster: z.string().regex(CLUSTER_NAME_PATTERN),
   /** The cluster that created the backup; null if it had no identity yet. */
   origin: BackupOrigin.nullable().default(null),
-  /** The time of the snapshot (ISO 8601, UTC). */
+  /** When the snapshot was taken. */
   time: z
     .string()
     .refine((text) => !Number.isNaN(Date.parse(text)), "the manifest is corrupted: its timestamp is invalid")
@@ -112,39 +131,50 @@ const manifestFieldsSchema = z.object({
     .transform((text) => new Date(text).toISOString()),
   /** The size of the stored file, after compression and encryption. */
   bytes: countSchema,
+  /** The checksum of the stored file, in hexadecimal. */
   sha256: displayTextSchema,
   compression: z.enum(BACKUP_COMPRESSIONS),
+  /** Null without encryption. */
   encryption: z.literal("age").nullable(),
   /** The size and checksum of the RDB file before compression and encryption. */
   rdb: z.object({ bytes: countSchema, sha256: z.string() }),
+  /** The version of the source node. */
   redisVersion: displayTextSchema.nullable(),
-  /** The source's memory usage in bytes, which is about what a server needs to load the backup. */
+  /** The source's memory usage, which is about what a restore needs. */
   memoryBytes: countSchema,
   /** The source's `databases` setting. */
   databases: z.number().int().min(1).max(MAX_DATABASES),
   /** The highest config epoch that the Sentinels reported. */
   epoch: z.number().nullable(),
+  /** The node that was backed up. */
   source: z.object({
     node: displayTextSchema,
     host: displayTextSchema,
     port: z.number(),
     role: z.enum(["master", "replica"]),
+    /** Its replication lag when it was selected. */
     lagBytes: z.number().nullable(),
-    /** See `BackupSourceNode.isIsolated`. */
+    /** True if hosts were unreachable and no master was confirmed. Later writes may be missing. */
     isIsolated: z.boolean().default(false),
   }),
+  /** What the source reported at the time of the snapshot. */
   expected: ExpectedContents,
-  /** True if the supervisor's schedule created the backup. Older manifests lack it, and count as manual. */
+  /**
+   * True if `backup.schedule` created the backup. Retention keeps any other backup for at least 7 days.
+   *
+   * Older manifests lack it, and count as manual.
+   */
   isScheduled: z.boolean().default(false),
   /**
-   * When most of this backup's keys were found missing from the cluster, and how many keys were left. Pins
-   * the backup. An acknowledgment removes it.
+   * A large drop in key count after this backup, and the keys that were left. It pins the backup until it is
+   * acknowledged.
    */
   fall: z.object({ time: displayTextSchema, keys: z.number() }).nullable().default(null),
-  /** True if an acknowledgment in version 0.1.0 has ended the pin. */
+  /** Version 0.1.0 has unpinned the backup after an acknowledgment. Later versions set `fall` to null. */
   released: z.boolean().default(false),
-  /** The verification result; null if the backup has not been verified. */
+  /** Null until the backup is verified. */
   verified: BackupVerification.nullable(),
+  /** The times to save the snapshot, to store it and to verify it. */
   durationsMs: z.object({ snapshot: z.number(), store: z.number(), verify: z.number(), total: z.number() }),
 });
 /** Rejects a manifest that names another backup's data file, which would otherwise be deleted with it. */
@@ -250,8 +280,28 @@ export function createFailedVerification(
   return { ok: false, at, problems: [problem], keys: {}, samples: 0, digest: null, ms };
 }
 
+/** A backup in a list. */
+export interface BackupSummaryJson {
+  id: string;
+  time: string;
+  cluster: string;
+  bytes: number;
+  /** The total key count. */
+  keys: number;
+  /** The result of the verification, or null if there was none. */
+  verified: boolean | null;
+  /** The differences that the verification found. */
+  problems: string[];
+  encrypted: boolean;
+  /** The backup store. */
+  target: string;
+}
+
 /** Returns the JSON output that lists the backups in a store. */
-export function toBackupListJson(backups: readonly BackupManifest[], location: string) {
+export function toBackupListJson(
+  backups: readonly BackupManifest[],
+  location: string,
+): { schema: 1; backups: BackupSummaryJson[] } {
   return {
     schema: 1,
     backups: backups.map(({ id, time, cluster, bytes, expected, verified, encryption }) => ({

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
+import type { JsonHeader } from "../../base/json-header.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice, getProgramName } from "../../base/program-name.ts";
 import {
@@ -9,6 +10,7 @@ import {
   toSuggestedAction,
   vedette,
   type Remedy,
+  type SuggestedAction,
 } from "../../base/remedy.ts";
 import { createFileIfAbsent, writePublicFileAtomic } from "../../engine/write-files.ts";
 import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
@@ -63,6 +65,14 @@ interface InitResult {
   commands: readonly Remedy[];
 }
 
+/** The output of `vedette init --json`. */
+export interface InitJson extends Pick<JsonHeader, "schema"> {
+  /** The absolute path of the new file. */
+  file: string;
+  /** The commands to run next, in order. */
+  next: SuggestedAction[];
+}
+
 /**
  * Implements `vedette init`: writes a short configuration file with commented examples, or a complete one with
  * `--production`. Returns 1 if the user cancels a prompt.
@@ -93,7 +103,7 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
   else if (!createFileIfAbsent(file, result.text)) throw createExistsError();
   if (options.json === true) {
     const next = result.commands.map(toSuggestedAction);
-    printJson(io, { schema: 1, file, next });
+    printJson(io, { schema: 1, file, next } satisfies InitJson);
   } else io.out(result.message);
   return 0;
 }

@@ -1,4 +1,5 @@
 import { basename } from "node:path";
+import type { JsonHeader } from "../../base/json-header.ts";
 import { UsageError, VedetteError, describeError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -38,6 +39,13 @@ import { printJson, type Io } from "../../terminal/io.ts";
 import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 
+/** The output of `vedette validate --json`. */
+export interface ValidationJson extends Pick<JsonHeader, "schema"> {
+  /** The configuration is valid. Otherwise, the exit code is 2. */
+  ok: boolean;
+  problems: readonly ConfigProblem[];
+}
+
 /**
  * Implements `vedette validate`: checks the configuration file and tests it on a real server. Returns 2 if it
  * is invalid.
@@ -46,7 +54,7 @@ export async function runValidateCommand({ io, options }: Invocation): Promise<n
   const result = await validateConfig(options);
   const ok = "topology" in result;
   const problems = ok ? result.advice : result.problems;
-  if (options.json) printJson(io, { schema: 1, ok, problems });
+  if (options.json) printJson(io, { schema: 1, ok, problems } satisfies ValidationJson);
   else if (ok) printValidConfig(io, result);
   else for (const problem of problems) io.out(formatAdvice(describeConfigProblem(problem)));
   return ok ? 0 : 2;

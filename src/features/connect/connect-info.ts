@@ -5,6 +5,7 @@ import {
   type ClientConnectionConfig,
   type ClientAddresses,
 } from "./snippets/client-config.ts";
+import type { JsonHeader } from "../../base/json-header.ts";
 import { findNodeByAddress, type Topology } from "../../config/topology.ts";
 import { getProxyClientHost } from "../../config/settings/proxy-settings.ts";
 import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
@@ -17,16 +18,15 @@ import type { Context } from "../../engine/context.ts";
 
 export interface ConnectInfo {
   cluster: ClientConnectionConfig;
-  /** Number of Sentinels that replied. If it is 0, the addresses come from the topology only. */
+  /** The number of Sentinels that replied. If it is 0, the addresses come from the configuration. */
   reachableSentinels: number;
-  /**
-   * Advertised data node addresses that cannot be reached from this host, directly or through a fallback
-   * address.
-   */
+  /** The announced node addresses (`host:port`) that this host cannot reach, directly or through a fallback address. */
   unreachable: string[];
   /**
-   * The proxy addresses for clients without Sentinel support, or null if there is no proxy. On plain hosts, these
-   * are at the virtual IP or else at the first host, and `hosts` lists the proxy of each host.
+   * Null without a proxy. On Linux hosts, the addresses are at `virtualIp`, or at the first host if that is null, and
+   * `hosts` lists the proxy of each host.
+   *
+   * The proxy is for clients without Sentinel support.
    */
   proxy:
     | (ProxyAddresses & { virtualIp?: string | null; hosts?: (ProxyAddresses & { name: string })[] })
@@ -101,11 +101,26 @@ export function resolveClientAddresses(topology: Topology, report: AdvertisedAdd
   };
 }
 
-/** Returns the output of `vedette connect-info --json`, as specified in docs/reference/json-output.md. */
+/** The output of `vedette connect-info --json`. */
+export interface ConnectInfoJson
+  extends JsonHeader, Omit<ConnectInfo, "cluster">, Omit<ClientConnectionConfig, "name"> {
+  clients: {
+    /** The client's name for `--client`, which limits the array to that client. */
+    name: string;
+    /** The client's language and versions. */
+    description: string;
+    /** The language of `code`. */
+    language: string;
+    /** Example code, which contains no secrets. */
+    code: string;
+  }[];
+}
+
+/** Returns the output of `vedette connect-info --json`. */
 export function toConnectInfoJson(
   info: ConnectInfo,
   selectedClient: (typeof CLIENT_SNIPPETS)[number] | null,
-) {
+): ConnectInfoJson {
   const { name, sentinels, master, nat, auth, tls, timeouts } = info.cluster;
   return {
     schema: 1,

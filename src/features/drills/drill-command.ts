@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { UsageError } from "../../base/errors.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";
@@ -135,6 +136,11 @@ async function writeDrillReport(
   );
 }
 
+/** The output of `vedette drill --list --json`. */
+export interface DrillListJson extends Pick<JsonHeader, "schema"> {
+  scenarios: Pick<DrillScenario, "id" | "title" | "description" | "alert">[];
+}
+
 function listDrills(io: Io, { json }: CliOptions): number {
   const scenarios = DRILL_SCENARIOS.map(({ id, title, description, alert }) => ({
     id,
@@ -143,7 +149,7 @@ function listDrills(io: Io, { json }: CliOptions): number {
     alert,
   }));
   if (json !== true) io.out(renderScenarioList(DRILL_SCENARIOS, io.colors));
-  else printJson(io, { schema: 1, scenarios });
+  else printJson(io, { schema: 1, scenarios } satisfies DrillListJson);
   return 0;
 }
 

@@ -179,7 +179,7 @@ export interface MetricMedianAndRange {
   median: number;
   min: number;
   max: number;
-  /** The number of runs that have a value for the metric. */
+  /** The runs that have a value for the metric. */
   runs: number;
 }
 

@@ -40,25 +40,28 @@ export interface DrillEvent {
 }
 
 export interface DrillWriteMetrics {
+  /** The number of writing clients. */
   writers: number;
   acknowledged: number;
-  /** The number of unacknowledged write attempts since the fault, by the error that the client received. */
+  /** The number of unacknowledged write attempts since the fault, by error, such as `READONLY` or `timeout`. */
   failed: Record<string, number>;
   /** The number of replicas that had to confirm each write; 0 for none. */
   confirmedBy: number;
-  /**
-   * The number of acknowledged writes that are missing from the final master. Null if they could not be read
-   * back.
-   */
+  /** The acknowledged writes that the final master lacks. Null if they could not be read back. */
   lost: number | null;
-  /** The lost writes that were acknowledged early enough to have been on disk. Null if `lost` is null. */
-  lostOnDisk: number | null;
   /**
-   * The lost writes that should have reached the replicas: all except the last ones before the master failed.
+   * The lost writes that were acknowledged early enough to have been on disk.
+   *
    * Null if `lost` is null.
    */
+  lostOnDisk: number | null;
+  /**
+   * The lost writes, except those from the failing master's last second.
+   *
+   * They should have reached the replicas. Null if `lost` is null.
+   */
   lostReplicated: number | null;
-  /** The number of writes that were applied more than once because a client got no reply and retried. */
+  /** The writes that were applied more than once because a client got no reply and retried. */
   duplicated: number | null;
   /** The longest time without an acknowledged write. Null if no write was acknowledged after the fault. */
   gapMs: number | null;
@@ -127,22 +130,34 @@ export interface DrillRunResult {
   durationMs: number;
   before: { master: NodeId; epoch: number | null };
   after: { master: NodeId | null; epoch: number | null };
+  /** The promoted nodes, in order. */
   promoted: NodeId[];
   /** The nodes that were promoted before the first fault was reverted. */
   promotedDuringFault: NodeId[];
+  /** The times since the master's fault, or null if the event was not observed. */
   timings: FailoverTimings;
   writes: DrillWriteMetrics;
+  /** The reads of the latest write on every node. */
   reads: DrillReadMetrics;
   /** Writes that a node accepted while another node was already master. */
   secondMaster: SplitBrainWrites;
+  /** Each node at the end. */
   nodes: PostDrillNodeState[];
-  /** The result for the expected alert; null if the scenario expects none. */
+  /**
+   * The scenario's expected alert, or null. `fired` has `afterMs`, `not-fired` has `needsMs`, and `unknown` has
+   * `reason`.
+   */
   alert: DrillAlertStatus | null;
+  /** `ok` is null for an informational check. */
   checks: DrillCheck[];
-  /** Descriptions of the parts of the cluster that had not recovered when the drill stopped waiting. */
+  /** The parts of the cluster that had not recovered when the drill stopped waiting. */
   missing: string[];
+  /** A limitation of the fault or the measurement. */
   caveat: string | null;
+  /** The timeline. */
   events: DrillEvent[];
+  /** The writes per time bucket. */
   throughput: DrillThroughput;
+  /** Each node's states over time. */
   roleTimelines: NodeRolePeriods[];
 }

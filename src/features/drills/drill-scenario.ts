@@ -128,14 +128,15 @@ export interface DrillExpectations {
 export interface DrillScenario {
   id: DrillScenarioId;
   title: string;
-  /** One or two sentences that explain to the user what the scenario demonstrates. */
+  /** What the scenario demonstrates, in one or two sentences. */
   description: string;
   requirements: readonly DrillScenarioRequirement[];
   steps: readonly DrillStep[];
   expects: DrillExpectations;
   /**
-   * The alert that should fire if monitoring is enabled and the condition lasts long enough; null if none
-   * should.
+   * The alert that should fire, or null.
+   *
+   * It fires only if monitoring is enabled and the condition lasts long enough.
    */
   alert: AlertName | null;
   /** A remark for the report on how the fault is simulated; null if the fault is real. */

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { getMinReplicasToWrite } from "../../config/settings/durability.ts";
@@ -20,25 +21,32 @@ import { requireHealthyCluster } from "./drill-step-runner.ts";
 
 /** The results of all runs of one drill scenario. */
 export interface DrillScenarioResult {
+  /** The [scenario](docs/guides/drills.md). */
   id: DrillScenarioId;
   title: string;
   description: string;
-  /** Whether all runs passed; null if the scenario was skipped, with the reason in `skipped`. */
+  /** Whether all runs passed. Null if the scenario was skipped. */
   ok: boolean | null;
+  /** Why the scenario was skipped. */
   skipped: string | null;
-  /** Why a run could not be completed; null if all were. */
+  /** Why a run could not be completed. */
   failed: string | null;
   runs: DrillRunResult[];
+  /** The statistics of each measurement across the runs. */
   summary: DrillMetricSummary;
 }
 
 export interface DrillSuiteResult {
   cluster: string;
+  /** The drills ran on a temporary copy of the cluster. */
   sandbox: boolean;
+  /** How the clients found the master. */
   through: DrillClientRouting;
+  /** No scenario failed. Otherwise, the exit code is 1. */
   ok: boolean;
   /** The start of the suite (Unix time in ms). */
   startedAt: number;
+  /** The configured limits. */
   slo: Topology["slo"];
   scenarios: DrillScenarioResult[];
 }
@@ -76,7 +84,7 @@ export interface DrillRequest extends Pick<DrillSuiteRequest, "scenarios" | "run
  */
 export function createDrillOperation(
   createListener: (voters: ReadonlyMap<string, NodeId>) => DrillSuiteListener,
-): Operation<DrillRequest, object, DrillSuiteResult> {
+): Operation<DrillRequest, object, DrillSuiteResult, Context, DrillSuiteJson> {
   return {
     propose: async ({ topology }, { scenarios, sandboxEnvironment }) => ({
       plan: {},
@@ -118,8 +126,18 @@ function getRequiredReplicas({ durability, redis }: Topology): number {
   return durability === "confirmed" ? getMinReplicasToWrite(durability, redis.nodes.length - 1) : 0;
 }
 
-/** Returns the JSON output for a drill suite; see docs/reference/json-output.md. */
-function toDrillSuiteJson(suite: DrillSuiteResult) {
+/** The output of `vedette drill --json`. */
+export interface DrillSuiteJson extends JsonHeader, Omit<DrillSuiteResult, "startedAt" | "scenarios"> {
+  startedAt: string;
+  scenarios: (Omit<DrillScenarioResult, "runs"> & { runs: DrillRunJson[] })[];
+}
+
+export interface DrillRunJson extends Omit<DrillRunResult, "startedAt"> {
+  startedAt: string;
+}
+
+/** Returns the JSON output for a drill suite. */
+function toDrillSuiteJson(suite: DrillSuiteResult): DrillSuiteJson {
   return {
     schema: 1,
     ...suite,

@@ -16,28 +16,34 @@ export const TEST_KEY_PREFIX = `${DRILL_KEY_PREFIX}test:`;
 
 export interface ReplicationTestResult {
   cluster: string;
-  /** True if every configured replica received the value in time and the key was then deleted everywhere. */
+  /** Every configured replica received the value in time, and the key was deleted. Otherwise, the exit code is 1. */
   ok: boolean;
   master: NodeId;
+  /** The test key. */
   key: string;
   /** The time from sending the write to its acknowledgment. */
   writeMs: number;
-  /**
-   * The result of `WAIT` on the writing connection: the number of replicas requested, the number that
-   * acknowledged, and the elapsed time.
-   */
-  wait: { requested: number; acknowledged: number; ms: number };
+  /** The result of `WAIT` on the writing connection. */
+  wait: {
+    /** The number of replicas that it waited for. */
+    requested: number;
+    /** The number of replicas that confirmed the write. */
+    acknowledged: number;
+    /** The time from the write until it returned. */
+    ms: number;
+  };
   replicas: ReplicationTestRead[];
-  /** True if the key's deletion was confirmed on every node that had it. */
+  /** The key was deleted from every node that had it. Otherwise, it expires within a minute. */
   deleted: boolean;
 }
 
 export interface ReplicationTestRead {
   node: NodeId;
+  /** The replica had the value within 5 seconds. */
   ok: boolean;
-  /** The time from sending the write to the master until the value was read on this replica. */
+  /** The time from the write until the value was read on this replica. */
   ms: number | null;
-  /** The reason why the value could not be read. */
+  /** Why the value could not be read. */
   reason: string | null;
 }
 

@@ -46,8 +46,9 @@ export async function previewSentinelReset(
 }
 
 export interface SentinelResetPlan {
+  /** Each Sentinel's stale entries before the reset. */
   stale: StaleSentinelEntries[];
-  /** The Sentinels to reset, one at a time. */
+  /** The Sentinels that are reset, one at a time. */
   reset: NodeId[];
   /** The stale entries that remain after the reset. */
   remaining: StaleSentinelEntries[];

@@ -13,9 +13,15 @@ import { clipPeriods, overlayPeriods, type TimeSpan } from "./time-periods.ts";
 /** A period with one answer to an availability question. `stopped` means that the cluster was stopped on request. */
 export interface AvailabilityPeriod extends TimeSpan {
   state: "ok" | "failing" | "unknown" | "stopped";
-  /** The failing node, why it failed (a `WriteFailureCause`), and the same as a clause. Null if not known. */
+  /** The failing node. */
   node: string | null;
+  /**
+   * Why it failed, as a code.
+   *
+   * A `WriteFailureCause`, or null if it is not known.
+   */
   cause: string | null;
+  /** The same as a clause. */
   reason: string | null;
 }
 

@@ -2,7 +2,7 @@ import type { SentinelEvent } from "../../redis/sentinel-events.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { LogLine } from "../../runtimes/shared/logs/log-lines.ts";
-import { toHistoryEventJson } from "./history-entries.ts";
+import { toHistoryEventJson, type HistoryEventJson } from "./history-entries.ts";
 import { parseSentinelLogEvent } from "./failover-logs.ts";
 import { isEventForCluster } from "./sentinel-subscription.ts";
 
@@ -34,22 +34,55 @@ export function parseSentinelLogEvents(topology: Topology, line: LogLine): Clust
   return [{ time, kind: "sentinel", sentinel, event }];
 }
 
+/** A line of `vedette history --events --json` that comes from the connection to a Sentinel. */
+export type SentinelEventLineJson = {
+  time: string;
+  /** The Sentinel. */
+  source: string;
+} & (
+  | {
+      /** An event that a Sentinel published, such as `+sdown`. */
+      kind: "sentinel";
+      event: string;
+      message: string;
+    }
+  | {
+      /** The connection to a Sentinel was lost. */
+      kind: "lost";
+      reason: string;
+    }
+  | {
+      /** The connection was restored. */
+      kind: "reconnected";
+    }
+);
+
+/** A line of `vedette history --events --json` that comes from the history. */
+export interface RecordedEventLineJson extends HistoryEventJson {
+  /** `supervisor` or a command. */
+  source: string;
+}
+
 /** Formats an event as one line of JSON. Sentinel events keep their original message. */
 export function formatEventJson(event: ClusterEvent): string {
+  return JSON.stringify(toEventLineJson(event));
+}
+
+function toEventLineJson(event: ClusterEvent): SentinelEventLineJson | RecordedEventLineJson {
   const time = new Date(event.time).toISOString();
   switch (event.kind) {
     case "sentinel": {
       const { channel, raw } = event.event;
-      return JSON.stringify({ time, source: event.sentinel, kind: "sentinel", event: channel, message: raw });
+      return { time, source: event.sentinel, kind: "sentinel", event: channel, message: raw };
     }
     case "history": {
-      const { by, ...fields } = toHistoryEventJson(event.event);
-      return JSON.stringify({ time, source: by, ...fields });
+      const { time: recordedTime, by, ...fields } = toHistoryEventJson(event.event);
+      return { time: recordedTime, source: by, ...fields };
     }
     case "lost":
-      return JSON.stringify({ time, source: event.sentinel, kind: "lost", reason: event.reason });
+      return { time, source: event.sentinel, kind: "lost", reason: event.reason };
     case "reconnected":
-      return JSON.stringify({ time, source: event.sentinel, kind: "reconnected" });
+      return { time, source: event.sentinel, kind: "reconnected" };
   }
 }
 

@@ -167,8 +167,14 @@ export function inferTimeZoneShiftMs(lastLineAt: number | null, modifiedAt: numb
   return isZoneOffset && Math.abs(shift) <= MAX_TIME_ZONE_DIFF_MS ? shift : 0;
 }
 
+/** One line of `vedette logs --json`. */
+export interface LogLineJson extends Pick<LogLine, "node" | "pid" | "role" | "level" | "message"> {
+  /** A line without a timestamp gets that of the previous line. */
+  time: string | null;
+}
+
 /** Formats a log line as one line of JSON, for log shippers. */
 export function formatLogLineJson({ node, time, pid, role, level, message }: LogLine): string {
   const timestamp = time === null ? null : new Date(time).toISOString();
-  return JSON.stringify({ time: timestamp, node, pid, role, level, message });
+  return JSON.stringify({ time: timestamp, node, pid, role, level, message } satisfies LogLineJson);
 }

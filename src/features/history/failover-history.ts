@@ -27,26 +27,31 @@ export interface ReconstructedFailover {
   kind: "failover" | "switchover";
   /** Start of the failover (Unix ms). */
   time: number;
+  /** The event that `time` refers to. `noticed` means that a new master was observed. */
   timeOrigin: FailoverTimeOrigin;
+  /** The old master. */
   from: NodeId | null;
+  /** The new master. */
   to: NodeId | null;
+  /** The new config epoch. */
   epoch: number | null;
   /**
-   * Who initiated the failover: `supervisor` or `vedette …` for Vedette, `sentinel` for an automatic failover,
-   * `shutdown` for a master that was shutting down, or `unknown` for a request from outside Vedette.
+   * `supervisor`, a Vedette command, `sentinel` (automatic), `shutdown` (of a host or pod) or `unknown` (requested
+   * from outside Vedette).
    */
   initiator: string | null;
+  /** Why the master changed. */
   cause: string;
   /** The Sentinel that led the failover. */
   leader: NodeId | null;
   /** Number of attempts by the leader, including the successful one. */
   attempts: number | null;
-  /** The milestones of the failover, in ms since `time`. */
+  /** The time from `time` to each phase. */
   durationsMs: FailoverTimes;
   /** How long no write was acknowledged. Only switchovers measure this. */
   writeGapMs: number | null;
   promotion: PromotionExplanation;
-  /** The sources that recorded the failover: Sentinels, nodes, the supervisor or commands. */
+  /** The Sentinels, nodes, supervisor and commands that recorded the failover. */
   sources: string[];
 }
 

@@ -6,11 +6,17 @@ import type { FailoverEvidence } from "./failover-times.ts";
 
 /** Explains why a particular replica was promoted in a failover. */
 export interface PromotionExplanation {
-  /** The deciding rule of `sentinelSelectSlave` (sentinel.c). */
+  /**
+   * The rule that selected the replica.
+   *
+   * See `sentinelSelectSlave` (sentinel.c).
+   */
   rule: PromotionRule | null;
+  /** The same as text. */
   reason: string | null;
-  /** Approximate replication lag of the promoted replica behind the old master, in bytes. */
+  /** The replica's approximate lag, from an observation up to 2 s before the failure. */
   behindBytes: number | null;
+  /** The replicas before the promotion. */
   candidates: RecordedPromotionCandidate[] | null;
 }
 

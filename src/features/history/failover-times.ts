@@ -16,7 +16,7 @@ export interface FailoverEvidence {
  * of the failover or as Unix timestamps. A milestone is null if no source recorded it.
  */
 export interface FailoverTimes {
-  /** The failure was first detected: a Sentinel marked the master as down, or a failover was requested. */
+  /** A Sentinel first marked the master as down, or a failover was requested. */
   detected: number | null;
   /** A quorum of Sentinels agreed that the master was down. */
   agreed: number | null;

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import type { ReconstructedFailover } from "./failover-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
@@ -10,7 +11,7 @@ import {
   type AvailabilityPeriods,
 } from "./availability-periods.ts";
 import { dropSupersededProgress } from "./operation-progress.ts";
-import { formatSpanDuration, toAvailabilityJson } from "./write-gaps.ts";
+import { formatSpanDuration, toAvailabilityJson, type AvailabilityJson } from "./write-gaps.ts";
 
 /**
  * An entry shown by `vedette history`: either a failover reconstructed from several sources, or an event as
@@ -37,7 +38,42 @@ export function extractFailovers(entries: readonly HistoryEntry[]): Reconstructe
   return entries.flatMap((each) => ("failover" in each ? [each.failover] : []));
 }
 
-/** Formats the output of `vedette history --json`, as specified in docs/reference/json-output.md. */
+/** The output of `vedette history --json`. */
+export interface HistoryJson extends JsonHeader<2> {
+  failovers: (Omit<ReconstructedFailover, "time"> & {
+    /** When it started. */
+    time: string;
+  })[];
+  /** All kinds except `failover` and `switchover`. Empty with `--failovers`. */
+  events: (HistoryEventJson & Pick<HistoryEvent, "by">)[];
+  /** For the time that `--since` selects. Not in the HTTP API. */
+  availability: AvailabilityJson | undefined;
+}
+
+/** A recorded event in `--json` output, without its source. */
+export interface HistoryEventJson {
+  time: string;
+  /** `availability` is a checkpoint, or means that an answer became unknown. */
+  kind: HistoryEvent["kind"];
+  /** The affected node. */
+  node: string | null;
+  /** The old master, for an event that concerns a master change. */
+  from: string | null;
+  /** The new master. */
+  to: string | null;
+  /** The config epoch of that change. */
+  epoch: number | null;
+  /** A description of the event. */
+  cause: string | null;
+  /** The ID of the incident that the event announces or acknowledges. */
+  incident: string | null;
+  /** The steps, nodes or hosts that remain of an operation that has not finished. Otherwise empty. */
+  remaining: string[];
+  /** The measured durations, by name. May be empty. */
+  durationsMs: Record<string, number>;
+}
+
+/** Formats the output of `vedette history --json`. */
 export function formatHistoryJson(
   cluster: string,
   entries: readonly HistoryEntry[],
@@ -49,11 +85,15 @@ export function formatHistoryJson(
   }));
   const events = entries.flatMap((each) => ("event" in each ? [toHistoryEventJson(each.event)] : []));
   const availability = periods && toAvailabilityJson(periods);
-  return JSON.stringify({ schema: 2, cluster, failovers, events, availability }, null, 2);
+  return JSON.stringify(
+    { schema: 2, cluster, failovers, events, availability } satisfies HistoryJson,
+    null,
+    2,
+  );
 }
 
 /** Converts an event from `history.jsonl` to its JSON output form, in which every key is always present. */
-export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record<string, unknown> {
+export function toHistoryEventJson(event: HistoryEvent): HistoryJson["events"][number] {
   const { time, kind, node, from, to, epoch, cause, incident, remaining, durationsMs, by } = event;
   return {
     time: new Date(time).toISOString(),

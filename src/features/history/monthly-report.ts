@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { NodeId } from "../../config/topology.ts";
@@ -12,12 +13,13 @@ import {
   toAvailabilityJson,
   type AvailabilityTotals,
   type WriteGap,
+  type AvailabilityJson,
 } from "./write-gaps.ts";
 
 /** The availability report for one month, based on the history. */
 export interface MonthlyAvailabilityReport extends AvailabilityTotals {
   cluster: string;
-  /** The month, such as `2026-12`. */
+  /** The month in local time, such as `2026-12`. */
   month: string;
   span: TimeSpan;
   /** The periods in the part of the month that the history covers. */
@@ -119,8 +121,21 @@ export function describeAvailability({ availability, monitoredMs }: Availability
   return `${formatAvailability(availability)} of the ${duration} in which writes were monitored`;
 }
 
-/** Returns the output of `vedette report --json`, as specified in docs/reference/json-output.md. */
-export function toMonthlyAvailabilityReportJson(month: MonthlyAvailabilityReport) {
+/** The output of `vedette report --json`. */
+export interface MonthlyAvailabilityReportJson
+  extends
+    JsonHeader,
+    AvailabilityJson,
+    Pick<MonthlyAvailabilityReport, "month" | "lostWrites" | "unknownLosses" | "backups"> {
+  failovers: number;
+  switchovers: number;
+  drills: (Omit<MonthlyAvailabilityReport["drills"][number], "time"> & { time: string })[];
+}
+
+/** Returns the output of `vedette report --json`. */
+export function toMonthlyAvailabilityReportJson(
+  month: MonthlyAvailabilityReport,
+): MonthlyAvailabilityReportJson {
   const { cluster, periods, failovers, drills, backups, lostWrites, unknownLosses } = month;
   const toIsoString = (time: number) => new Date(time).toISOString();
   return {

@@ -4,8 +4,9 @@ import { sumSpanDurations, type TimeSpan } from "./time-periods.ts";
 
 /** An uninterrupted period in which clients could not write. Times are Unix timestamps in ms. */
 export interface WriteGap extends TimeSpan {
-  /** The node and the `WriteFailureCause` at the start of the outage, or null if not known. */
+  /** The failing node at the start of the outage. */
   node: string | null;
+  /** Why writes failed then, as in `writes.cause` of `vedette status`. */
   cause: string | null;
   reason: string;
 }
@@ -27,14 +28,22 @@ export function listWriteGaps({ writes }: AvailabilityPeriods): WriteGap[] {
 
 /** The totals of a time range. Durations are in ms. */
 export interface AvailabilityTotals {
-  /** The fraction of `monitoredMs` in which the cluster accepted writes (0 to 1), or null if that is 0. */
+  /**
+   * The fraction of `monitoredMs` in which the cluster [accepted
+   * writes](docs/guides/monitoring.md#history-and-reports). Null if `monitoredMs` is 0.
+   */
   availability: number | null;
-  /** The time for which it is known whether writes succeeded. Excludes `unknownMs` and `stoppedMs`. */
+  /** The covered time, without `unknownMs` and `stoppedMs`. */
   monitoredMs: number;
+  /** The total duration of the write outages. */
   withoutWritesMs: number;
+  /** How long clients could not discover the master. */
   withoutDiscoveryMs: number;
+  /** How long the cluster could not have failed over. */
   withoutFailoverMs: number;
+  /** How long it is unknown whether the cluster accepted writes. */
   unknownMs: number;
+  /** How long the cluster was stopped on request. */
   stoppedMs: number;
 }
 
@@ -70,8 +79,19 @@ export function describeAvailabilityTotals(totals: AvailabilityTotals): [label: 
   ];
 }
 
-/** Converts availability periods to their JSON output form, as specified in docs/reference/json-output.md. */
-export function toAvailabilityJson(periods: AvailabilityPeriods) {
+/** Replaces the bounds of a time span with ISO 8601 times. */
+type SpanJson<Span extends TimeSpan> = { from: string; until: string } & Omit<Span, keyof TimeSpan>;
+
+/** The availability in the outputs of `vedette report` and `vedette history`. */
+export interface AvailabilityJson extends SpanJson<TimeSpan>, AvailabilityTotals {
+  /** The write outages. */
+  gaps: SpanJson<WriteGap>[];
+  /** Consecutive periods with one answer each. */
+  periods: Record<"writes" | "discovery" | "failover", SpanJson<AvailabilityPeriod>[]>;
+}
+
+/** Converts availability periods to their JSON output form. */
+export function toAvailabilityJson(periods: AvailabilityPeriods): AvailabilityJson {
   const convert = <T extends TimeSpan>({ fromMs, toMs, ...fields }: T) => ({
     from: new Date(fromMs).toISOString(),
     until: new Date(toMs).toISOString(),

@@ -51,7 +51,8 @@ export async function runHostsCleanCommand(invocation: WorkstationInvocation): P
   return code;
 }
 
-const cleanHostsOperation: Operation<
+/** Deletes the cluster from every host, except for its backups. */
+export const cleanHostsOperation: Operation<
   readonly SshSession[],
   { hosts: HostCleanup[] },
   { deleted: HostCleanup[] },

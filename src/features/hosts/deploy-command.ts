@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
@@ -15,6 +16,7 @@ import {
   describeComparison,
   describeUndoneChanges,
   recordRevision,
+  type RevisionComparison,
 } from "./outdated-config.ts";
 import { findDeployedRevision } from "./deployment-revision.ts";
 import { describeHostPlan } from "./plan-deployment.ts";
@@ -321,6 +323,15 @@ function confirmFullRestart(
   return confirmAction(io, options.yes === true, { text, answer: "yes" }, topology.name);
 }
 
+/** The output of `--dry-run --json` if a host needs a change. */
+export interface DeploymentPlanJson extends JsonHeader, RevisionComparison {
+  hosts: { name: string; changes: string[] }[];
+  restartOnlyChanges: readonly string[];
+  removalSteps: readonly string[];
+  costs: string[];
+  output: string;
+}
+
 /** Shows the changes on each host. A host can plan the command's own steps only once it has the configuration. */
 async function showPlan(
   invocation: WorkstationInvocation,
@@ -372,7 +383,8 @@ async function showPlan(
       : "Undoing the earlier changes needs a confirmation or --overwrite-revision; --yes is not enough.",
   ].join("\n");
   const plan = { hosts, ...comparison, restartOnlyChanges, removalSteps, costs, output };
-  if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, ...plan });
+  if (options.json === true)
+    printJson(io, { schema: 1, cluster: topology.name, ...plan } satisfies DeploymentPlanJson);
   else io.out(output);
   return 0;
 }

@@ -25,6 +25,7 @@ export interface RevisionComparison {
   /** Null until a deployment has completed. */
   deployedRevision: { revision: number; by: string; time: string } | null;
   settingChanges: string[];
+  /** The [changes that the file undoes](docs/guides/hosts.md#several-operators). */
   undoneChanges: Omit<LoggedChange, "previous">[];
 }
 

@@ -38,10 +38,17 @@ export async function runRollingRebootCommand(invocation: WorkstationInvocation)
   });
 }
 
-const rollingRebootOperation: Operation<
+interface RebootResult {
+  /** The hosts, in order. */
+  rebooted: string[];
+  seconds: number;
+}
+
+/** Reboots the hosts one at a time. */
+export const rollingRebootOperation: Operation<
   readonly SshSession[],
   RebootPlan,
-  { rebooted: string[]; seconds: number },
+  RebootResult,
   WorkstationInvocation
 > = {
   propose: async (invocation, sessions) => {

@@ -41,11 +41,15 @@ interface AcknowledgePlan {
   copies: SafetyCopy[];
 }
 
-/** Lists of IDs. */
+/** What an acknowledgment has changed. */
 export interface AcknowledgeResult {
+  /** The IDs of the incidents. */
   acknowledged: string[];
+  /** The IDs of the incidents whose saved writes were deleted. */
   deletedWrites: string[];
+  /** The IDs of the deleted safety copies. */
   deletedSafetyCopies: string[];
+  /** The IDs of the backups to which the retention policy applies again. */
   unpinnedBackups: string[];
 }
 

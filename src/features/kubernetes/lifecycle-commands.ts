@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import {
@@ -26,11 +27,16 @@ import { describeEvictionSettings } from "../lifecycle/up-command.ts";
 import { getRiskConsent } from "../lifecycle/eviction-check.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
+/** The output of `vedette up --dry-run --json` on Kubernetes. */
+export interface KubernetesUpPlanJson extends JsonHeader {
+  /** One line for each object that would change. */
+  changes: string[];
+}
+
 /**
  * Implements `vedette up` on Kubernetes: applies the cluster's objects and prints its status. Returns 1 if
  * the cluster does not become healthy.
  */
-
 export async function runKubernetesUpCommand(invocation: WorkstationInvocation): Promise<number> {
   const { io, topology, options } = invocation;
   if (options.forceMaster !== undefined)
@@ -52,7 +58,8 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
     const changes = await previewDeployChanges(topology);
     for (const { text } of await listPodConfigRisks(topology)) io.log(`warning: ${text}`);
     for (const warning of await listDeploymentWarnings(topology)) io.log(`warning: ${warning}`);
-    if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, changes });
+    if (options.json === true)
+      printJson(io, { schema: 1, cluster: topology.name, changes } satisfies KubernetesUpPlanJson);
     else io.out(changes.join("\n") || "no changes: the Kubernetes objects match vedette.yaml");
     return 0;
   }

@@ -12,12 +12,19 @@ import { assertImpactsConfirmed, type Operation } from "../../engine/operation.t
 import { KUBERNETES_STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
 import { proposePodRestart } from "./restart-dry-run.ts";
 import { parseErrorDocument } from "../../base/reported-error.ts";
+import type { DownResult } from "../lifecycle/down.ts";
+import type { RestartResult } from "../lifecycle/restart.ts";
 
 interface PodRestartRequest {
   /** The node to restart, or null for all nodes. */
   node: NodeId | null;
   /** How long to wait for the cluster to become healthy again, in ms. */
   waitMs: number | null;
+}
+
+interface PodRestartResult extends RestartResult {
+  /** On Kubernetes only: the cluster is healthy afterward. */
+  healthy: boolean;
 }
 
 /**
@@ -27,7 +34,7 @@ interface PodRestartRequest {
 export const restartPodsOperation: Operation<
   PodRestartRequest,
   RestartPlan,
-  { restarted: NodeId[]; master: NodeId | null; seconds: number; healthy: boolean },
+  PodRestartResult,
   KubectlContext
 > = {
   propose: async ({ topology, report }, { node }) => {
@@ -58,12 +65,7 @@ export const restartPodsOperation: Operation<
 };
 
 /** Stops all pods and keeps their persistent volumes. Asks first if the storage is ephemeral. */
-export const stopPodsOperation: Operation<
-  null,
-  { isPersistent: boolean },
-  { state: "down"; seconds: number; retainedData: string },
-  KubectlContext
-> = {
+export const stopPodsOperation: Operation<null, { isPersistent: boolean }, DownResult, KubectlContext> = {
   propose: async ({ topology }) => {
     const isPersistent = await hasPersistentVolumes(topology);
     const text = `${topology.name} uses ephemeral storage, so stopping its pods deletes all data, the history and any backups in the supervisor's pod.`;

@@ -19,12 +19,15 @@ import { SWITCHOVER_SCHEDULE_RECORD } from "../../state/state-records.ts";
 import { cancelSchedule } from "../failover/switchover/schedule-record.ts";
 import { nullIfDamaged } from "../../engine/damaged-records.ts";
 
+export interface DownResult {
+  state: "down";
+  seconds: number;
+  /** Where the data is kept. */
+  retainedData: string;
+}
+
 /** Stops the cluster. With `force`, it kills the processes instead of stopping them cleanly. */
-export const downOperation: Operation<
-  { force: boolean },
-  { steps: Step[] },
-  { state: "down"; seconds: number; retainedData: string }
-> = {
+export const downOperation: Operation<{ force: boolean }, { steps: Step[] }, DownResult> = {
   // Plan the steps here only for display. There is no confirmation prompt, `run` plans them itself, and an
   // observation costs 0.5 s.
   propose: async (ctx, { force }, isShown) => ({

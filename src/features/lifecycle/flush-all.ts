@@ -27,8 +27,13 @@ export interface FlushResult {
   master: NodeId;
   /** The key count per database just before the flush. Empty if there was nothing to delete. */
   deleted: Record<string, number>;
-  /** The replicas that were connected to the master. `empty` is true once a replica has applied the flush. */
-  replicas: { node: NodeId; empty: boolean }[];
+  /** The replicas that were connected to the master. */
+  replicas: {
+    node: NodeId;
+    /** The replica has applied the flush. Otherwise, the exit code is 1. */
+    empty: boolean;
+  }[];
+  /** The time until the last replica had applied it. */
   ms: number;
 }
 

@@ -4,7 +4,7 @@ import { planRollingRestart } from "./plan-restart.ts";
 
 /** The plan of a rolling reboot. */
 export interface RebootPlan {
-  /** The names of the hosts, in the order in which they reboot. */
+  /** The names of the hosts to reboot. */
   order: string[];
   /** The host of the master, which switches over before it reboots. */
   masterHost: string;

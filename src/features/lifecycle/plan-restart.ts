@@ -5,19 +5,23 @@ import { listReplicaDowntimeRisks } from "./plan-reinit.ts";
 
 export interface RestartPlan {
   /**
-   * `rolling` is a rolling restart that keeps serving clients. `all-at-once` stops everything and then
-   * starts it. `start` applies when nothing is running.
+   * `rolling` keeps serving clients. `all-at-once` stops everything and then starts it. `start` applies when nothing
+   * is running.
    */
   strategy: "rolling" | "all-at-once" | "start";
-  /** The order in which the nodes are restarted. */
+  /** The nodes to restart. */
   order: NodeId[];
-  /** The master, if it is switched over before its restart; otherwise null. */
+  /** The master, if it is switched over before its restart. */
   switchoverFrom: NodeId | null;
   /** Set if the single node to restart is the master and it restarts without a switchover. */
   asMaster?: true;
-  /** The risks to the cluster during the restart, one clause each. */
+  /** The risks to the cluster, one clause each. */
   costs: string[];
-  /** The result of `checkReplicasCanResync`, if it applies. */
+  /**
+   * The [problems with the write rate](docs/guides/maintenance.md#rolling-restart).
+   *
+   * The result of `checkReplicasCanResync`, if it applies.
+   */
   warnings?: string[];
 }
 

@@ -55,10 +55,12 @@ export interface RestartRequest {
 }
 
 export interface RestartResult {
-  /** The nodes in the order in which they were restarted. */
+  /** The nodes, in order. */
   restarted: NodeId[];
   /**
-   * The current master. Null if there is none, for example after restarting one node of an unhealthy cluster.
+   * The master afterward.
+   *
+   * Null if there is none, for example after restarting one node of an unhealthy cluster.
    */
   master: NodeId | null;
   seconds: number;

@@ -107,8 +107,9 @@ export interface SystemdHost {
 }
 
 interface UninstallServicePlan {
-  /** The paths of the unit files to delete. */
+  /** The unit files to delete. */
   files: string[];
+  /** Each command as an array of arguments. */
   commands: string[][];
 }
 
@@ -119,7 +120,10 @@ interface UninstallServicePlan {
 export const uninstallServiceOperation: Operation<
   SystemdHost,
   UninstallServicePlan,
-  { deleted: string[] },
+  {
+    /** The paths of the deleted unit files. */
+    deleted: string[];
+  },
   { topology: Topology }
 > = {
   async propose({ topology }, host) {

@@ -1,6 +1,6 @@
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
-import { toStatusJson } from "../../cluster/status-json.ts";
+import { toStatusJson, type StatusJson } from "../../cluster/status-json.ts";
 import { probeAvailability } from "../../engine/probe-availability.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import {
@@ -202,10 +202,10 @@ interface UpResult {
   steps: Step[];
   snapshot: Snapshot;
   ms: number;
-  status: ReturnType<typeof toStatusJson>;
+  status: StatusJson;
 }
 
-export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
+export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult, Context, StatusJson> = {
   propose: async (ctx, request, isShown) => {
     assertStateDirPresent(ctx.topology, `starting cluster ${ctx.topology.name}`);
     assertDefaultsUnchanged(ctx);

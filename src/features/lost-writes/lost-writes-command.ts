@@ -42,6 +42,7 @@ import {
   encodeReplayUnit,
   groupIntoReplayUnits,
   type LostWriteCommand,
+  type LostWritesJson,
 } from "./stored-commands.ts";
 import { listAnswers, type LossAnswer } from "./list-answers.ts";
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
@@ -129,7 +130,10 @@ async function runSelectedAction(
     entries.map(async (entry) => readEntryForDisplay(ctx, entry, commandTable, { limit, maxArgBytes })),
   );
   if (options.json)
-    printJson(io, { ...toLostWritesJson(ctx.topology.name, failovers, listings, values), unreadable });
+    printJson(io, {
+      ...toLostWritesJson(ctx.topology.name, failovers, listings, values),
+      unreadable,
+    } satisfies LostWritesJson);
   else if (failovers.length + listings.length === 0 && unreadable.length === 0)
     io.out("no failover is recorded");
   else io.out(renderEntries({ failovers, listings, unreadable }, values, io.colors));

@@ -2,7 +2,14 @@ import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import type { Clock } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { advise, joinAdvice, toSuggestedAction, vedette, type Remedy } from "../../base/remedy.ts";
+import {
+  advise,
+  joinAdvice,
+  toSuggestedAction,
+  vedette,
+  type Remedy,
+  type SuggestedAction,
+} from "../../base/remedy.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
@@ -57,11 +64,18 @@ export const BEING_REPLAYED = "being replayed";
 const REPLAY_ACTION = "replaying lost writes";
 
 export interface LostWritesReplayResult {
-  /** Number of writes that were replayed, or would be in a preview. */
+  /**
+   * Number of writes that were replayed.
+   *
+   * In a preview, the number that would be.
+   */
   replayed: number;
-  /** Number of writes that were skipped and remain in the store. */
+  /** Number of writes that were skipped and remain in the store. Any such write makes the exit code 1. */
   skipped: number;
-  /** The same number for each cause that occurs. */
+  /**
+   * The same number for each cause that occurs. `untracked` means that the backlog was too short, and a `dependent`
+   * write depends on a skipped one.
+   */
   causes: Partial<Record<SkipCause, number>>;
   /** The modified keys that caused writes to be skipped, as `DB:KEY` with one character per byte. */
   changedKeys: string[];
@@ -79,11 +93,17 @@ interface ReplayPlan {
   previews: EntryReplayResult[];
 }
 
+interface ReplayJson {
+  applied: ({ id: string } & Omit<LostWritesReplayResult, "unsupported" | "nextSteps"> & SuggestedAction)[];
+}
+
 /** Replays the lost writes of the given entries on the current master. */
 export const replayLostWritesOperation: Operation<
   { entries: readonly LostWrites[] },
   ReplayPlan,
-  { results: readonly EntryReplayResult[] }
+  { results: readonly EntryReplayResult[] },
+  Context,
+  ReplayJson
 > = {
   propose: async (ctx, { entries }) => {
     const { id: master } = await requireMaster(ctx, REPLAY_ACTION);

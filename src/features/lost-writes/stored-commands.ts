@@ -1,4 +1,5 @@
 import { isUtf8 } from "node:buffer";
+import type { JsonHeader } from "../../base/json-header.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, toSuggestedAction, vedette } from "../../base/remedy.ts";
 import { findRedisCommandInfo, type RedisCommandTable } from "../../redis/command-table.ts";
@@ -180,13 +181,56 @@ export interface LostWritesListing {
   commands: { time: number | null; db: number; command: string; keys: Buffer[]; argv: Buffer[] }[];
 }
 
+/** The output of `vedette lost-writes --json`. */
+export interface LostWritesJson extends JsonHeader {
+  /** Oldest first. */
+  failovers: LossAnswerJson[];
+  /** The failovers whose lost writes are saved. */
+  lostWrites: SavedWritesJson[];
+  /** The records that cannot be read. Any entry makes the exit code 1. */
+  unreadable: readonly { id: string; reason: string }[];
+}
+
+interface LossAnswerJson extends Pick<LossAnswer, "id" | "epoch" | "from" | "to" | "answer"> {
+  /** When the entry was created. */
+  at: string;
+  /** The message of the incident, or else the evidence for the answer. */
+  reason: string;
+  /** The ID of the safety copy that probably has the most writes. */
+  safetyCopy: string | null;
+}
+
+interface SavedWritesJson extends Omit<
+  LostWrites,
+  "schema" | "replayed" | "at" | "from" | "until" | "advice"
+> {
+  /** When the writes were saved. */
+  at: string;
+  /** The time range of the writes. */
+  from: string;
+  /** The time range of the writes. */
+  until: string;
+  /** How to prevent such a loss. */
+  advice: string;
+  writes: {
+    time: string | null;
+    db: number;
+    command: string;
+    keys: string[];
+    /** With `--values`: the complete arguments. */
+    arguments?: string[];
+    /** With `--values`, if an argument is not UTF-8. */
+    argumentsBase64?: string[];
+  }[];
+}
+
 /** Returns the output of `vedette lost-writes --json`. */
 export function toLostWritesJson(
   cluster: string,
   failovers: readonly LossAnswer[],
   listings: readonly LostWritesListing[],
   includeValues: boolean,
-) {
+): Omit<LostWritesJson, "unreadable"> {
   const toIso = (time: number) => new Date(time).toISOString();
   return {
     schema: 1,

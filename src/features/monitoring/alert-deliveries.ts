@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import type { AlertNotificationFailure } from "../../runtimes/shared/logs/notification-failures.ts";
 import type { AlertChannel, AlertChannelKind } from "../../config/settings/monitoring-settings.ts";
 import type { NotificationCounters, NotificationCountersByKind } from "./alertmanager-api.ts";
@@ -76,8 +77,23 @@ export function computeAlertChannelDeliveries(
   });
 }
 
+/** The output of `vedette alerts --test --json`. */
+export interface AlertDeliveriesJson extends JsonHeader {
+  receivers: {
+    /** The receiver's ID in Alertmanager's log, such as `webhook[0]`. */
+    id: string;
+    name: string;
+    delivered: boolean;
+    /** Why the delivery failed. Null after a success or a timeout. */
+    reason: string | null;
+  }[];
+}
+
 /** Returns the results of a test alert in the form for `--json`. */
-export function toAlertDeliveriesJson(cluster: string, deliveries: readonly AlertChannelDelivery[]) {
+export function toAlertDeliveriesJson(
+  cluster: string,
+  deliveries: readonly AlertChannelDelivery[],
+): AlertDeliveriesJson {
   return {
     schema: 1,
     cluster,

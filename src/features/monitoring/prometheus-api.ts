@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import * as z from "zod";
+import type { JsonHeader } from "../../base/json-header.ts";
 import { VedetteError } from "../../base/errors.ts";
 import {
   advise,
@@ -207,8 +208,27 @@ function getSeverityRank({ labels }: ActiveAlert): number {
   return index === -1 ? ALERT_SEVERITIES.length : index;
 }
 
+/** The output of `vedette alerts --json`. */
+export interface AlertsJson extends JsonHeader {
+  observedAt: string;
+  /** The active [alerts](docs/reference/alerts.md). The most severe ones come first. */
+  alerts: {
+    name: string;
+    state: ActiveAlert["state"];
+    /** `critical`, `warning` or `info`. */
+    severity: string | null;
+    /** The Prometheus labels. */
+    labels: Record<string, string>;
+    summary: string;
+    /** The path or URL of the runbook. */
+    runbook: string | null;
+    /** When the alert's condition became true. */
+    activeAt: string;
+  }[];
+}
+
 /** Returns the active alerts in the form for `--json`. */
-export function toAlertsJson(cluster: string, alerts: readonly ActiveAlert[], now: number) {
+export function toAlertsJson(cluster: string, alerts: readonly ActiveAlert[], now: number): AlertsJson {
   return {
     schema: 1,
     cluster,

@@ -144,33 +144,81 @@ async function pollLatency(redis: RedisConnection, state: WatchState): Promise<L
   return samples;
 }
 
+/** One line of `vedette slowlog --json`. */
+export type SlowlogLineJson = { time: string; node: NodeId } & SlowlogDetailsJson;
+
+type SlowlogDetailsJson =
+  | {
+      /** The node's thresholds. */
+      kind: "thresholds";
+      slowlogLogSlowerThanMicroseconds: number | null;
+      latencyMonitorThresholdMilliseconds: number | null;
+    }
+  | {
+      /** A slow log entry. */
+      kind: "slow";
+      id: number;
+      milliseconds: number;
+      command: string[];
+      client: string | null;
+      clientName: string | null;
+    }
+  | {
+      /** A latency monitor event. */
+      kind: "latency";
+      event: string;
+      milliseconds: number;
+    }
+  | {
+      /** Entries left the slow log between two polls. */
+      kind: "missed";
+      count: number;
+    }
+  | {
+      /** The node stopped responding. */
+      kind: "lost";
+      reason: string;
+    }
+  | {
+      /** The node responds again. */
+      kind: "reconnected";
+      restarted: boolean;
+    };
+
 /**
  * Formats an event of `vedette slowlog` as one line of JSON.
  * @param now the timestamp for events that have none (Unix ms)
  */
 export function formatSlowlogEventJson(event: SlowlogEvent, now: number): string {
-  const formatLine = (time: number, fields: object) => formatJsonLine(time, event.node, event.kind, fields);
-  switch (event.kind) {
-    case "slow": {
-      const { id, time, durationMicros, command, client, clientName } = event.entry;
-      return formatLine(time, { id, milliseconds: durationMicros / 1000, command, client, clientName });
-    }
-    case "latency":
-      return formatLine(event.sample.time, { event: event.sample.event, milliseconds: event.sample.ms });
-    case "missed":
-      return formatLine(now, { count: event.count });
-    case "lost":
-      return formatLine(now, { reason: event.reason });
-    case "reconnected":
-      return formatLine(now, { restarted: event.restarted });
-    case "thresholds":
-      return formatLine(now, {
-        slowlogLogSlowerThanMicroseconds: event.slowlogMicros,
-        latencyMonitorThresholdMilliseconds: event.latencyMs,
-      });
-  }
+  const time = event.kind === "slow" ? event.entry.time : event.kind === "latency" ? event.sample.time : now;
+  const line: SlowlogLineJson = {
+    time: new Date(time).toISOString(),
+    node: event.node,
+    ...toDetailsJson(event),
+  };
+  return JSON.stringify(line);
 }
 
-function formatJsonLine(time: number, node: string, kind: string, fields: object): string {
-  return JSON.stringify({ time: new Date(time).toISOString(), node, kind, ...fields });
+function toDetailsJson(event: SlowlogEvent): SlowlogDetailsJson {
+  const { kind } = event;
+  switch (kind) {
+    case "slow": {
+      const { id, durationMicros, command, client, clientName } = event.entry;
+      return { kind, id, milliseconds: durationMicros / 1000, command, client, clientName };
+    }
+    case "latency":
+      return { kind, event: event.sample.event, milliseconds: event.sample.ms };
+    case "missed":
+      return { kind, count: event.count };
+    case "lost":
+      return { kind, reason: event.reason };
+    case "reconnected":
+      return { kind, restarted: event.restarted };
+    case "thresholds":
+      return {
+        kind,
+        slowlogLogSlowerThanMicroseconds: event.slowlogMicros,
+        latencyMonitorThresholdMilliseconds: event.latencyMs,
+      };
+  }
 }

@@ -19,6 +19,7 @@ import {
   selectOriginGroup,
   toForeignBackupsJson,
   type ForeignBackupGroup,
+  type ForeignBackupsJson,
 } from "../backup/catalog/backup-ownership.ts";
 import { getBackupOwnershipFields, hasPassedVerification } from "../backup/backup-manifest.ts";
 import { IMPORT_KEEP_MS, parseHeartbeatTime } from "../backup/catalog/import-policy.ts";
@@ -43,7 +44,9 @@ const SILENCE_MS = 2.5 * HEARTBEAT_INTERVAL_MS;
 export const importBackupsOperation: Operation<
   ImportBackupsRequest,
   ImportPlan,
-  { group: ForeignBackupGroup }
+  { group: ForeignBackupGroup },
+  Context,
+  { imported: ForeignBackupsJson[] }
 > = {
   propose: async (ctx, { store, owner, name }) => {
     // An import can be repeated after its source has used the store again.

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import { getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
@@ -7,16 +8,21 @@ import {
   groupBackupsByOriginCluster,
   toForeignBackupsJson,
   type BackupOwnerIdentity,
+  type ForeignBackupsJson,
 } from "../backup/catalog/backup-ownership.ts";
-import { getBackupOwnershipFields, toBackupListJson } from "../backup/backup-manifest.ts";
-import { toArchiveJson } from "../archive/archive-origins.ts";
+import {
+  getBackupOwnershipFields,
+  toBackupListJson,
+  type BackupSummaryJson,
+} from "../backup/backup-manifest.ts";
+import { toArchiveJson, type ArchiveJson } from "../archive/archive-origins.ts";
 import { tryIncludeHiddenBackups } from "../backup/store/backup-store.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { openSourceBackups } from "../restore/open-source-backups.ts";
 import { ALL_PREFIXES } from "../archive/source-cluster.ts";
-import { summarizeArchive } from "../archive/archive-summary.ts";
-import { toArchiveCheckJson } from "../archive/check-archive.ts";
+import { summarizeArchive, type ArchiveSummary } from "../archive/archive-summary.ts";
+import { toArchiveCheckJson, type ArchiveCheckJson } from "../archive/check-archive.ts";
 import { listArchive } from "./read-archive.ts";
 import {
   renderArchiveCheck,
@@ -24,10 +30,36 @@ import {
   renderRestorableTimeRanges,
 } from "../archive/render-archive.ts";
 import { renderBackupTable, renderForeignBackupsSection } from "../backup/render-backups.ts";
-import { readSafetyCopyCatalog } from "../safety-copies/copy-catalog.ts";
+import { readSafetyCopyCatalog, type SafetyCopyCatalog } from "../safety-copies/copy-catalog.ts";
 import { renderSafetyCopiesSection } from "../safety-copies/render-copies.ts";
-import { toSafetyCopyJson } from "../safety-copies/copy-state.ts";
+import { toSafetyCopyJson, type SafetyCopyJson } from "../safety-copies/copy-state.ts";
 import { isStoreMissing } from "../backup/catalog/missing-store.ts";
+import type { UnreadableManifest } from "../backup/catalog/read-manifests.ts";
+
+/** The output of `vedette backup verify --json`, and the part of the list that has the same format. */
+export interface BackupCatalogJson extends JsonHeader, ArchiveCheckJson {
+  /** The newest backup comes first. */
+  backups: BackupSummaryJson[];
+  /** The backups and chains that cannot be read. */
+  unreadable: UnreadableManifest[];
+  /** Newest first. Null with `--skip-hidden`. */
+  safetyCopies: SafetyCopyJson[] | null;
+}
+
+/** The output of `vedette backup list --json`. */
+export interface BackupListJson extends BackupCatalogJson {
+  archive: ArchiveJson & ArchiveSummary;
+  /** In a versioned bucket, the backups behind delete markers. */
+  hidden: BackupSummaryJson[];
+  /** The same for the AOF archive. */
+  hiddenArchive: ArchiveJson;
+  /** The backups of other clusters in this location. */
+  others: ForeignBackupsJson[];
+  /** The AOF archives of other clusters. */
+  otherArchives: ArchiveJson;
+  /** The nodes whose safety copies are unknown. Null with `--skip-hidden`. */
+  unreadableNodes: SafetyCopyCatalog["unknown"] | null;
+}
 
 /**
  * Implements `vedette backup list`: lists this cluster's backups, archive and safety copies, and the backups of other
@@ -74,7 +106,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
       unreadable: [...unreadable, ...archive.unreadable],
       safetyCopies: safetyCopies?.copies.map(toSafetyCopyJson) ?? null,
       unreadableNodes: safetyCopies?.unknown ?? null,
-    });
+    } satisfies BackupListJson);
   else {
     const allUnreadable = [...unreadable, ...archive.unreadable];
     // A reader of another cluster's store, or a replacement that is still empty, must not be told to create a backup.

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { describeError } from "../../base/errors.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { formatUtcTime } from "../../base/units.ts";
@@ -13,7 +14,20 @@ import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { openLowPriorityBackupContext } from "../backup/open-backups.ts";
 import { openSourceBackups } from "../restore/open-source-backups.ts";
-import { testRestore, toRestoreTestJson, type RestoreTestResult } from "./test-restore.ts";
+import {
+  testRestore,
+  toRestoreTestJson,
+  type RestoreTestResult,
+  type RestoreTestJson,
+} from "./test-restore.ts";
+
+/** The output of `vedette test-restore --json`. */
+export interface RestoreTestOutputJson extends JsonHeader, RestoreTestJson {
+  /** The backup store. */
+  location: string;
+  /** Whether the cluster has recorded the result for its findings and checklist. */
+  recorded: boolean;
+}
 
 /** Implements `vedette test-restore`. Fails unless the test passes. */
 export async function runTestRestoreCommand({ io, options }: Invocation): Promise<number> {
@@ -30,7 +44,13 @@ export async function runTestRestoreCommand({ io, options }: Invocation): Promis
   const recorded = isOwnData && test.result !== "unknown";
   if (recorded) await recordRestoreTest(ctx, test, { at: owner.now, location });
   if (options.json === true) {
-    printJson(io, { schema: 1, cluster: owner.cluster, location, ...toRestoreTestJson(test), recorded });
+    printJson(io, {
+      schema: 1,
+      cluster: owner.cluster,
+      location,
+      ...toRestoreTestJson(test),
+      recorded,
+    } satisfies RestoreTestOutputJson);
     return test.error === null ? 0 : 1;
   }
   io.out(renderRestoreTest(test, location));

@@ -51,6 +51,7 @@ export interface RestoreTestResult {
   restored: RestoredData | null;
   /** Null if the test has passed. */
   error: VedetteError | null;
+  /** The time to download and load the data. */
   durationMs: number;
 }
 
@@ -192,8 +193,27 @@ function assertNoneNewer(
   });
 }
 
+/** The result of a restore test in `--json` output. */
+export interface RestoreTestJson extends Pick<RestoreTestResult, "result" | "durationMs"> {
+  /** `archive`, or the ID of the backup. Null if nothing was restored. */
+  source: string | null;
+  /** The time of the restored data. */
+  restorableUntil: string | null;
+  /** The key count by database. */
+  keys: Record<string, number> | null;
+  /** Why the test did not pass. */
+  problem: string | null;
+  /** What to do about the problem. */
+  action: string | null;
+}
+
 /** Converts the result of a restore test to its `--json` output. */
-export function toRestoreTestJson({ result, restored, error, durationMs }: RestoreTestResult) {
+export function toRestoreTestJson({
+  result,
+  restored,
+  error,
+  durationMs,
+}: RestoreTestResult): RestoreTestJson {
   return {
     result,
     source: restored === null ? null : (restored.backup ?? "archive"),

@@ -38,6 +38,7 @@ import { checkArchiveForCommand, MAX_LISTED_SEGMENTS } from "./read-archive.ts";
 import { verifySafetyCopy } from "./verify-copy.ts";
 import { pinIncidentBackups } from "../backup/catalog/key-drop-pinning.ts";
 import { verifyBackups } from "../backup/verify-backups.ts";
+import type { BackupCatalogJson } from "./list-command.ts";
 
 /**
  * Implements `vedette backup verify`. Returns 1 if any backup or safety copy fails verification or is unreadable, and with `--all`
@@ -100,7 +101,7 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
       unreadable,
       safetyCopies,
       ...toArchiveCheckJson(check),
-    });
+    } satisfies BackupCatalogJson);
   else {
     const hasReadArchive = catalog !== null && isArchiveOk && check.chains.length > 0;
     const archive = hasReadArchive ? "\narchive: every file matches its checksum" : renderArchiveCheck(check);

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { describeMissingMaster } from "../../cluster/cluster-view.ts";
 import type { ActivityReport } from "../../cluster/node-activity-report.ts";
@@ -47,8 +48,23 @@ async function sampleActivity(sampler: ActivitySampler, snapshot: Snapshot, node
   }
 }
 
-/** Returns the output of `vedette top --json`, which docs/reference/json-output.md describes. */
-export function toTopJson(cluster: string, { memory, activity, activityError }: TopReport) {
+/** The output of `vedette top --json`. */
+export interface TopJson extends JsonHeader {
+  memory: Omit<MemoryReport, "census"> & { census: CensusJson | null };
+  /** What used the node's main thread and connections in the interval that ends at `time`. */
+  activity: (Omit<ActivityReport, "time"> & { time: string }) | null;
+  /** Why `activity` is null. */
+  activityError: string | null;
+}
+
+interface CensusJson extends Omit<NonNullable<MemoryReport["census"]>, "time" | "baselineTime"> {
+  time: string;
+  /** The time of the census from which growth is measured. */
+  baselineTime: string | null;
+}
+
+/** Returns the output of `vedette top --json`. */
+export function toTopJson(cluster: string, { memory, activity, activityError }: TopReport): TopJson {
   const toIso = (time: number) => new Date(time).toISOString();
   const { census } = memory;
   return {

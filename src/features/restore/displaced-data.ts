@@ -16,11 +16,11 @@ import { listIntactNodes } from "./rollback-source.ts";
 
 const COPIES_PREFIX = `${getTaskHardLinkDir("copies")}/`;
 
-/** A safety copy that a commit or a rollback has created. */
+/** A safety copy that a commit or a rollback has created. `expiresAt` is ISO 8601 in UTC. */
 export interface DisplacedDataCopy {
   id: string;
+  /** The operation that replaced this data. The copy has the data from before it. */
   replacedBy: DisplacedData["replacedBy"];
-  /** ISO 8601, UTC. */
   expiresAt: string;
 }
 

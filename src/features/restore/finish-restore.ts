@@ -50,7 +50,11 @@ import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
 export interface RestoreOutcome {
   source: string;
   state: "committed" | "rolled-back";
-  /** The safety copies of the displaced data; see `keepDisplacedData`. */
+  /**
+   * The new safety copies of the displaced data.
+   *
+   * See `keepDisplacedData`.
+   */
   safetyCopies: DisplacedDataCopy[];
 }
 

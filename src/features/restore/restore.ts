@@ -49,13 +49,17 @@ export interface RestoreResult {
   cluster: string;
   /** The backup ID, the point in time, or the path of the file. */
   source: string;
+  /** The node that loaded the data. */
   master: NodeId;
   /** The key count of each database on the master after the restore. */
   keys: Record<string, number>;
+  /** The expected key count by database. */
   expected: Record<string, number>;
-  /** Descriptions of missing data; empty if the restore is complete. */
+  /** Descriptions of missing data. Any entry makes the exit code 1. */
   problems: string[];
+  /** The new config epoch. */
   epoch: number;
+  /** The time from stopping the first node until the cluster had converged. */
   durationMs: number;
 }
 

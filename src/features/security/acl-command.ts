@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { buildAclUserReports, type AclUserReport, type CommandPermission } from "./acl-report.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
@@ -6,6 +7,11 @@ import { printJson } from "../../terminal/io.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderTable, TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
+
+/** The output of `vedette acl --json`. */
+export interface AclJson extends JsonHeader {
+  users: AclUserReport[];
+}
 
 /** Implements `vedette acl`: shows the ACL users and their permissions. */
 export async function runAclCommand({ io, options }: Invocation): Promise<number> {
@@ -16,7 +22,7 @@ export async function runAclCommand({ io, options }: Invocation): Promise<number
       next: APPLY_BY_RESTART_ADVICE,
     });
   const users = await buildAclUserReports(ctx);
-  if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, users });
+  if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, users } satisfies AclJson);
   else io.out(renderUsers(users, io.colors));
   return 0;
 }

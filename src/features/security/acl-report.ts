@@ -16,13 +16,13 @@ import { getAclContext } from "../../config/server-user.ts";
 
 /** Whether a node allows a user to run a command, according to `ACL DRYRUN`, which does not execute it. */
 export interface CommandPermission {
-  /** The command line, as a user would type it. */
+  /** A command line. */
   command: string;
   allowed: boolean;
 }
 
 export interface AclUserReport {
-  /** The user's purpose; "additional" for a user from `security.users` or `redis.config.user`. */
+  /** The user's purpose. It is `additional` for a user from `security.users` or `redis.config.user`. */
   user: AclUser | "additional";
   /** The ACL user name on the servers. */
   name: string;

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../base/json-header.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import { findExpiringCertificate, getChainId } from "../../certificates/certificate-expiry.ts";
@@ -22,6 +23,28 @@ import type { Colors } from "../../terminal/colors.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
 
+/** The output of `vedette certs show --json`. */
+export interface CertificatesJson extends JsonHeader {
+  certificates: CertificateJson[];
+}
+
+interface CertificateJson {
+  /** A node's name, `client` (Vedette's client certificate) or `ca`. */
+  owner: string;
+  /** The absolute path. */
+  file: string;
+  /** The subject's common name, or else its first host. */
+  name: string;
+  /** The host names and addresses that the certificate is valid for. */
+  hosts: readonly string[];
+  /** The issuer's name. */
+  issuer: string;
+  notBefore: string;
+  notAfter: string;
+  /** The expiry of what the node serves; with your own certificate, any node. */
+  servedUntil: string | null;
+}
+
 /** Implements `vedette certs show`. Returns 1 if any certificate has expired or expires soon. */
 export async function runCertsShowCommand({ io, options }: Invocation): Promise<number> {
   const ctx = openContext(io, options);
@@ -29,7 +52,7 @@ export async function runCertsShowCommand({ io, options }: Invocation): Promise<
   const now = ctx.clock.now();
   const toIso = (time: number) => new Date(time).toISOString();
   const certificates = reports.map(
-    ({ owner, file, name, hosts, issuer, notBefore, notAfter, servedUntil }) => ({
+    ({ owner, file, name, hosts, issuer, notBefore, notAfter, servedUntil }): CertificateJson => ({
       owner,
       file,
       name,
@@ -40,7 +63,8 @@ export async function runCertsShowCommand({ io, options }: Invocation): Promise<
       servedUntil: servedUntil === null ? null : toIso(servedUntil),
     }),
   );
-  if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, certificates });
+  if (options.json)
+    printJson(io, { schema: 1, cluster: ctx.topology.name, certificates } satisfies CertificatesJson);
   else io.out(renderCertificates(ctx.topology, reports, now, io.colors));
   return reports.some((report) => isExpiring(report, now)) ? 1 : 0;
 }

@@ -64,10 +64,15 @@ export interface PasswordRotationRequest {
   reloadContext: PasswordRotationOptions["reloadContext"];
 }
 
+export interface PasswordRotationResult {
+  /** It is `waiting-for-clients` while both passwords are valid. */
+  state: PasswordRotationOutcome;
+}
+
 export const rotatePasswordOperation: Operation<
   PasswordRotationRequest,
   { users: AclUser[]; steps: Step[] },
-  { state: PasswordRotationOutcome }
+  PasswordRotationResult
 > = {
   propose: async (ctx, { users: userNames, fromSecret = false }, isShown) => {
     const users = fromSecret ? await listUsersChangedInSecret(ctx) : resolveUsersToRotate(ctx, userNames);

@@ -37,25 +37,27 @@ import { isConnectedReplica, findReachableMaster } from "../../cluster/cluster-v
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
 
 export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom" | "costs" | "warnings"> {
-  /** The target server: the installed binary or the one in the image. */
+  /**
+   * The target server.
+   *
+   * It is the installed binary or the one in the image.
+   */
   to: InstalledServerBuild;
   /** The nodes that run a different build. */
   from: (ServerBuild & { node: NodeId })[];
-  /**
-   * Nodes that should be running but keep exiting, for example after a failed upgrade. They are started with
-   * the target server first.
-   */
+  /** Nodes that keep exiting, for example after a failed upgrade. They are upgraded first. */
   failing: NodeId[];
-  /**
-   * Replicas whose data was written by a newer server and cannot be read by the target. They are rebuilt from
-   * the master.
-   */
+  /** Replicas whose data the target cannot read, because a newer server wrote it. They are rebuilt from the master. */
   rebuilt: NodeId[];
-  /** The safety copies that those rebuilds delete; see `listSafetyCopyLosses`. */
+  /**
+   * The safety copies that those rebuilds delete, as text.
+   *
+   * See `listSafetyCopyLosses`.
+   */
   losses: string[];
-  /** The preflight report, or null if there is nothing to do. */
+  /** Null if there is nothing to do. */
   preflight: PreflightReport | null;
-  /** On plain hosts, the value of `binaries` that `--target` or `--rollback` selects. */
+  /** On Linux hosts, the value of `binaries` that `--target` or `--rollback` selects. */
   binaries?: string | null;
 }
 

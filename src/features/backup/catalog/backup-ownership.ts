@@ -158,8 +158,20 @@ export function selectOriginGroup<Group extends { name: string; cluster: string 
   );
 }
 
+/** The backups of one other cluster in `--json` output. */
+export interface ForeignBackupsJson {
+  /** Identifies the cluster in `vedette backup import NAME`. */
+  name: string;
+  cluster: string;
+  host: string | null;
+  directory: string | null;
+  count: number;
+  bytes: number;
+  newest: { id: string; time: string };
+}
+
 /** Returns the JSON output that summarizes the backups of other clusters. */
-export function toForeignBackupsJson(groups: readonly ForeignBackupGroup[]) {
+export function toForeignBackupsJson(groups: readonly ForeignBackupGroup[]): ForeignBackupsJson[] {
   return groups.map(({ name, cluster, origin, count, bytes, newest }) => ({
     name,
     cluster,

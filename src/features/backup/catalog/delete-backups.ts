@@ -8,9 +8,10 @@ import {
   hasPassedVerification,
   serializeManifest,
   type BackupManifest,
+  type BackupSummaryJson,
 } from "../backup-manifest.ts";
 import { findSafetyCopies, isSafetyCopyId, type CatalogedCopy } from "../../safety-copies/copy-catalog.ts";
-import { toSafetyCopyJson } from "../../safety-copies/copy-state.ts";
+import { toSafetyCopyJson, type SafetyCopyJson } from "../../safety-copies/copy-state.ts";
 import { isStoreOutage, type BackupFileDeleteOutcome, type BackupStore } from "../store/backup-store.ts";
 import {
   readBackupCatalog,
@@ -31,11 +32,21 @@ interface DeleteBackupsRequest extends BackupRepository {
   force: boolean;
 }
 
+interface DeletedBackupsJson {
+  /** The deleted backups. */
+  backups: BackupSummaryJson[];
+  /** The backups that were only hidden by a delete marker. */
+  hidden: BackupSummaryJson[];
+  safetyCopies: SafetyCopyJson[];
+}
+
 /** Implements `vedette backup delete`: deletes the given backups and safety copies after confirmation. */
 export const deleteBackupsOperation: Operation<
   DeleteBackupsRequest,
   { toDelete: BackupManifest[]; copies: CatalogedCopy[] },
-  BackupDeletionResult & { location: string; copies: CatalogedCopy[] }
+  BackupDeletionResult & { location: string; copies: CatalogedCopy[] },
+  Context,
+  DeletedBackupsJson
 > = {
   propose: async (ctx, { store, owner, ids, force }) => {
     const copies = await findSafetyCopies(ctx, ids, "deleting safety copies");

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../../base/json-header.ts";
 import { createRefusalError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { formatHostNames } from "../../../cluster/host-status.ts";
@@ -16,11 +17,30 @@ interface PruneRequest extends BackupRepository {
   decisions: readonly BackupKeepReasons[];
 }
 
+/** The output of `vedette backup prune --json`, without `cluster`. */
+export interface RetentionJson extends Pick<JsonHeader, "schema"> {
+  /** `--apply` was given, and at least one backup could be pruned. */
+  applied: boolean;
+  /** A backup without reasons can be deleted. */
+  backups: { id: string; keepReasons: string[] }[];
+}
+
+interface PruneResultJson extends RetentionJson {
+  /** With `--apply`: the IDs that were deleted. */
+  deleted: string[];
+  /** The IDs that were only hidden by a delete marker. */
+  hidden: string[];
+  /** The IDs that could not be deleted. */
+  failed: string[];
+}
+
 /** Implements `vedette backup prune --apply`: deletes the backups that the retention policy does not keep. */
 export const pruneBackupsOperation: Operation<
   PruneRequest,
   { toDelete: BackupManifest[] },
-  BackupDeletionResult & Pick<PruneRequest, "decisions">
+  BackupDeletionResult & Pick<PruneRequest, "decisions">,
+  Context,
+  PruneResultJson
 > = {
   propose: async (ctx, { store, decisions }) => {
     const toDelete = listPrunableBackups(decisions);
@@ -55,7 +75,7 @@ async function assertNotIsolated({ topology, runtime }: Context): Promise<void> 
 }
 
 /** Returns the JSON output that lists each backup with the reasons to keep it. */
-export function toRetentionJson(decisions: readonly BackupKeepReasons[], applied: boolean) {
+export function toRetentionJson(decisions: readonly BackupKeepReasons[], applied: boolean): RetentionJson {
   return {
     schema: 1,
     applied,

@@ -19,7 +19,11 @@ export interface UnreadableManifest {
   reason: string;
   /** True if a later version of Vedette wrote it. It is then not damaged. */
   isNewerFormat: boolean;
-  /** Set if the store did not deliver it, for example because of its permissions. It is then not known to be damaged. */
+  /**
+   * Set if the store refused the file, which is then not known to be damaged.
+   *
+   * Its permissions can be the cause.
+   */
   isStoreError?: true;
 }
 

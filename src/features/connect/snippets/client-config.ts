@@ -33,27 +33,27 @@ export interface ClientConnectionConfig {
   name: string;
   /** The addresses at which the client reaches the Sentinels. */
   sentinels: Address[];
-  /** The address at which the client reaches the current master, or null if no master is known. */
+  /** The client's address for the current master, or null if no master is known. */
   master: Address | null;
-  /**
-   * Maps each address that the Sentinels advertise to the one that the client must use. Empty if they are all
-   * the same.
-   */
+  /** The address translations that clients need. Empty if they can use every address that the Sentinels advertise. */
   nat: { advertised: Address; reachable: Address }[];
   /** The credentials for both nodes and Sentinels; null without authentication. */
   auth: ClientCredentials | null;
-  /**
-   * The TLS files, as absolute local paths. If `secret` is set, they are keys of that Kubernetes Secret. If
-   * `command` is set, that shell command downloads them to the working directory. If `serverName` is set, the
-   * client must verify that name instead of the server's address. Null for plaintext.
-   */
+  /** The TLS files, as absolute local paths unless `secret` or `command` is set. Null for plaintext. */
   tls: {
     ca: string;
     client: { cert: string; key: string } | null;
+    /** On Kubernetes, the Secret whose keys are these files. */
     secret?: string;
+    /**
+     * On Kubernetes and Linux hosts, a shell command that downloads the files to the working directory. The paths are
+     * then relative.
+     */
     command?: string;
+    /** Set if clients must verify this name, because the certificate omits the addresses. */
     serverName?: string;
   } | null;
+  /** The recommended client timeouts. */
   timeouts: ClientTimeouts;
 }
 
@@ -62,7 +62,7 @@ export interface ClientCredentials {
   username: string | null;
   /** The environment variable that holds the password. */
   variable: string;
-  /** A human-readable description of where the password is stored. */
+  /** Where the password is stored, as text. */
   source: string;
   /** A shell command that prints the password; null if the variable already holds it. */
   command: string | null;
@@ -70,9 +70,12 @@ export interface ClientCredentials {
 
 /** The recommended client timeouts, in ms. */
 export interface ClientTimeouts {
-  /** The timeout for opening a connection. */
   connectMs: number;
-  /** The timeout for a reply. A server that takes longer is treated as frozen or unreachable. */
+  /**
+   * The timeout for a reply.
+   *
+   * A server that takes longer is treated as frozen or unreachable.
+   */
   replyMs: number;
   /** The total timeout for a command, including a failover. */
   failoverMs: number;

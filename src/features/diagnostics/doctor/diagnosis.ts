@@ -20,14 +20,10 @@ export type DoctorFix =
  * A finding extended with what an on-call engineer needs: the risk, the evidence and an automatic fix if
  * there is one.
  */
-export interface Diagnosis extends Omit<Finding, "code"> {
-  code: AnyFindingCode;
+export interface Diagnosis extends Finding<AnyFindingCode> {
   /** The risk of ignoring the problem. */
   risk: string;
-  /**
-   * The measured values behind the diagnosis, keyed by names that include the unit. Empty if the message
-   * contains them all.
-   */
+  /** The measured values, by names that include the unit. Empty if the message contains them all. */
   evidence: Record<string, number | string>;
   fix: DoctorFix | null;
 }

@@ -20,11 +20,23 @@ export interface DismissFindingResult {
   dismissed: Record<string, FindingDismissal>;
 }
 
+/** The result of `vedette dismiss --json`. */
+export interface DismissedFindingsJson {
+  /** All suppressed findings, by code. */
+  dismissed: Record<string, Omit<FindingDismissal, "at"> & { at: string }>;
+}
+
 /**
  * Suppresses a known, intentional informational finding in `status` and `doctor`. The finding is still
  * reported if it becomes a warning.
  */
-export const dismissFindingOperation: Operation<DismissFindingRequest, object, DismissFindingResult> = {
+export const dismissFindingOperation: Operation<
+  DismissFindingRequest,
+  object,
+  DismissFindingResult,
+  Context,
+  DismissedFindingsJson
+> = {
   propose: async (ctx, { code, reason }) => {
     const activity = `dismissing ${code}`;
     if (!isFindingCode(code))
@@ -62,7 +74,9 @@ export const dismissFindingOperation: Operation<DismissFindingRequest, object, D
 };
 
 /** Converts the suppressed findings to their JSON output form, with times in ISO 8601 (UTC). */
-export function toDismissedFindingsJson(dismissed: Readonly<Record<string, FindingDismissal>>) {
+export function toDismissedFindingsJson(
+  dismissed: Readonly<Record<string, FindingDismissal>>,
+): DismissedFindingsJson["dismissed"] {
   return Object.fromEntries(
     Object.entries(dismissed).map(([code, each]) => [code, { ...each, at: new Date(each.at).toISOString() }]),
   );

@@ -1,9 +1,10 @@
+import type { JsonHeader } from "../../../base/json-header.ts";
 import { diagnoseCluster } from "./diagnose.ts";
 import type { Diagnosis, DoctorFix } from "./diagnosis.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
 import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
 import { QUERY_TIMEOUT_MS, withLease, type Context } from "../../../engine/context.ts";
-import { readDismissedFindings, toDismissedFindingsJson } from "./dismiss.ts";
+import { readDismissedFindings, toDismissedFindingsJson, type DismissedFindingsJson } from "./dismiss.ts";
 import { collectDiagnostics, type DiagnosticsOptions } from "./collect/collect-diagnostics.ts";
 import { assertManagedCluster } from "../../../engine/preconditions.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
@@ -38,7 +39,13 @@ export async function createDoctorReport(ctx: Context): Promise<DoctorReport> {
 }
 
 /** Implements `doctor --fix`: applies the remedies that need no manual intervention. */
-export const doctorFixOperation: Operation<null, DoctorReport & { remedies: DoctorFix[] }, DoctorReport> = {
+export const doctorFixOperation: Operation<
+  null,
+  DoctorReport & { remedies: DoctorFix[] },
+  DoctorReport,
+  Context,
+  DoctorJson
+> = {
   propose: async (ctx) => {
     const report = await createDoctorReport(ctx);
     const remedies = listDoctorFixes(report.diagnoses);
@@ -56,8 +63,20 @@ export const doctorFixOperation: Operation<null, DoctorReport & { remedies: Doct
   toJson: toDoctorJson,
 };
 
+/** The output of `vedette doctor --json`. */
+export interface DoctorJson extends JsonHeader, DismissedFindingsJson {
+  /** No finding is a warning or an error. */
+  healthy: boolean;
+  findings: (Omit<Diagnosis, "fix"> & {
+    /** The change that `--fix` would make. */
+    fix: string | null;
+  })[];
+  /** The changes that `--fix` made. `findings` then lists the remaining problems. */
+  fixed: string[];
+}
+
 /** Converts a doctor report to the format of `vedette doctor --json`. */
-export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorReport) {
+export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorReport): DoctorJson {
   return {
     schema: 1,
     cluster,

@@ -16,6 +16,7 @@ import {
   type Topology,
   type RuntimeKind,
 } from "../../../config/topology.ts";
+import type { JsonHeader } from "../../../base/json-header.ts";
 import { getRunbookBaseUrl } from "../../../render/monitoring/prometheus-config.ts";
 import { isRemoteUrl } from "../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
@@ -39,16 +40,15 @@ import {
 } from "./checklist-recovery-checks.ts";
 
 /**
- * One item of the production checklist. The result `unverified` means that Vedette cannot verify the item, so
- * the operator must.
+ * One item of the production checklist. `title` is a topic, not a statement, because it is shown for failed items
+ * too.
  */
 export interface ProductionChecklistItem extends SuggestedAction {
   /** A stable identifier for scripts. */
   item: string;
-  /** The topic, not a statement, because it is shown for failed items too. */
   title: string;
+  /** An `unverified` item must be checked manually. */
   result: ChecklistResult["result"];
-  /** The observed state. */
   observed: string;
 }
 
@@ -425,7 +425,18 @@ export function isProductionReady(items: readonly ProductionChecklistItem[]): bo
   return items.every(({ result }) => result !== "fail");
 }
 
+/** The output of `vedette doctor --production --json`. */
+export interface ProductionChecklistJson extends JsonHeader {
+  /** No item failed. Otherwise, the exit code is 1. */
+  ready: boolean;
+  /** An item's `action` says how to fix or check it, and is empty if the item passed. */
+  items: readonly ProductionChecklistItem[];
+}
+
 /** Converts the production checklist to its `--json` output. */
-export function toProductionChecklistJson(cluster: string, items: readonly ProductionChecklistItem[]) {
+export function toProductionChecklistJson(
+  cluster: string,
+  items: readonly ProductionChecklistItem[],
+): ProductionChecklistJson {
   return { schema: 1, cluster, ready: isProductionReady(items), items };
 }

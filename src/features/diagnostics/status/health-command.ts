@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../../base/json-header.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { withIdleTimeout, type Context } from "../../../engine/context.ts";
@@ -17,6 +18,13 @@ import { formatAdvice } from "../../../base/program-name.ts";
 
 const POLL_INTERVAL_MS = 500;
 
+/** The output of `vedette health --json`. */
+export interface HealthJson extends JsonHeader {
+  /** All checks passed. */
+  healthy: boolean;
+  checks: readonly HealthCheck[];
+}
+
 /**
  * Implements `vedette health`: runs the health checks, optionally waiting for them to pass. Returns 0 if the
  * cluster is healthy, otherwise 1.
@@ -27,7 +35,7 @@ export async function runHealthCommand({ io, options }: Invocation): Promise<num
   const { serving, mayStop } = options;
   if (serving === true && mayStop !== undefined)
     throw new UsageError("--serving and --may-stop cannot be combined", { next: "use one of them" });
-  const check = async () => {
+  const check = async (): Promise<Omit<HealthJson, "schema">> => {
     const ctx = withIdleTimeout(await reloadContext());
     const checks = await (mayStop === undefined
       ? checkHealth(ctx, serving === true)
@@ -37,7 +45,7 @@ export async function runHealthCommand({ io, options }: Invocation): Promise<num
   let health = await check();
   const hasBecomeHealthy = async () => health.healthy || (health = await check()).healthy;
   if (waitMs > 0) await pollUntil(hasBecomeHealthy, { timeoutMs: waitMs, intervalMs: POLL_INTERVAL_MS });
-  if (options.json) printJson(io, { schema: 1, ...health });
+  if (options.json) printJson(io, { schema: 1, ...health } satisfies HealthJson);
   else io.out(renderHealthChecks(health.checks, io.colors));
   return health.healthy ? 0 : 1;
 }

@@ -1,3 +1,4 @@
+import type { JsonHeader } from "../../../base/json-header.ts";
 import { queryNodeBatch } from "../../../cluster/batch-query.ts";
 import { parseInfo, getReplicationInfo, getServerInfo, type ParsedInfo } from "../../../redis/info.ts";
 import type { ClusterNode } from "../../../config/topology.ts";
@@ -58,11 +59,29 @@ function getReportedRole(info: ParsedInfo): NodeInfoReply["role"] {
   return getServerInfo(info).mode === "sentinel" ? "sentinel" : getReplicationInfo(info).role;
 }
 
+/** The output of `vedette info --json`. */
+export interface NodeInfoJson extends JsonHeader {
+  /** The data nodes and Sentinels. */
+  nodes: {
+    node: string;
+    /** The name of its entry in `hosts`. Null with other runtimes. */
+    hostName: string | null;
+    host: string;
+    port: number;
+    kind: ClusterNode["kind"];
+    role: NodeInfoReply["role"];
+    /** Why the query failed. */
+    error: string | null;
+    /** The `INFO` fields, by lowercase section name. All values are strings. */
+    info: Record<string, Record<string, string>> | null;
+  }[];
+}
+
 /**
  * Returns the `INFO` output of the nodes in the form for `--json`. Values stay strings, exactly as the server
  * sent them.
  */
-export function toNodeInfoReplyJson(cluster: string, infos: readonly NodeInfoReply[]) {
+export function toNodeInfoReplyJson(cluster: string, infos: readonly NodeInfoReply[]): NodeInfoJson {
   return {
     schema: 1,
     cluster,

@@ -12,11 +12,10 @@ export interface SupportBundleFile {
 }
 
 /**
- * A bundle file that could not be collected. It is listed in the manifest and does not cause the bundle to
- * fail.
+ * A file or directory that could not be collected, with the path that it would have had. It is listed in the manifest
+ * and does not cause the bundle to fail.
  */
 export interface MissingSupportBundleFile {
-  /** The path that the file or directory would have had. */
   path: string;
   reason: string;
 }

@@ -8,27 +8,26 @@ import { REDACTED, REDACTION_RULES, type RedactionCounts } from "./redact.ts";
 export interface SupportBundleManifest {
   schema: 1;
   cluster: string;
-  /** The creation time of the bundle (ISO 8601, UTC). */
   createdAt: string;
-  /** The start time of the included logs and history (ISO 8601, UTC), or null without `--since`. */
+  /** The start of the included logs and history, with `--since`. */
   since: string | null;
+  /** The Vedette version. */
   vedette: string;
   files: BundleManifestEntry[];
+  /** The files and directories that could not be collected. */
   missing: MissingSupportBundleFile[];
   redaction: {
     /** The text that replaces a secret. */
     marker: string;
-    /** The kinds of cluster secrets that were redacted by value, and the number of each. */
+    /** The kinds of cluster secrets that were redacted by value. */
     searched: { kind: string; count: number }[];
-    /**
-     * The number of secrets shorter than 8 characters. These were replaced only where they appear as a
-     * separate word.
-     */
+    /** The number of secrets under 8 characters, which are redacted only as whole words. */
     shortSecrets: number;
     /** The secret sources that could not be read. Their secrets were redacted only by pattern. */
     unreadable: MissingSupportBundleFile[];
     /** The kinds of secrets that were redacted by pattern. */
     patterns: string[];
+    /** The totals across all files. */
     replaced: RedactionCounts;
     /** The kinds of data that a bundle excludes by design. */
     excluded: readonly string[];
@@ -36,12 +35,13 @@ export interface SupportBundleManifest {
 }
 
 export interface BundleManifestEntry {
+  /** The path within the archive. */
   name: string;
   description: string;
   bytes: number;
   /** The number of redactions in the file. */
   replaced: RedactionCounts;
-  /** Describes the content that was truncated or omitted, or null if the file is complete. */
+  /** The content that was truncated or omitted. Null if the file is complete. */
   omitted: string | null;
 }
 

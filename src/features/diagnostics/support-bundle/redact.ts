@@ -94,9 +94,9 @@ const PRIVATE_KEY_RULE: RedactionRule = {
 
 /** The number of redactions in a text, by method. */
 export interface RedactionCounts {
-  /** Matches of the cluster's known secret values. */
+  /** Matches of the cluster's known secrets. */
   byValue: number;
-  /** Matches of patterns that typically indicate a secret. */
+  /** Matches of patterns for secrets. */
   byPattern: number;
 }
 

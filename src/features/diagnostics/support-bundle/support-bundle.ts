@@ -259,11 +259,16 @@ function listBundleSections(
   ];
 }
 
-/**
- * Converts a support bundle to the output of `vedette support-bundle --json`: the manifest plus the archive's
- * path and size.
- */
-export function toSupportBundleJson({ path, bytes, manifest }: SupportBundle) {
+/** The output of `vedette support-bundle --json`. */
+export interface SupportBundleJson extends SupportBundleManifest {
+  /** The absolute path of the archive. */
+  file: string;
+  /** The size of the archive. */
+  bytes: number;
+}
+
+/** Converts a support bundle to the output of `vedette support-bundle --json`. */
+export function toSupportBundleJson({ path, bytes, manifest }: SupportBundle): SupportBundleJson {
   const { schema, cluster, ...rest } = manifest;
   return { schema, cluster, file: path, bytes, ...rest };
 }

@@ -7,13 +7,17 @@ export const BENCHMARK_TESTS = ["set", "get", "incr", "lpush", "rpush", "hset", 
 export type BenchmarkTest = (typeof BENCHMARK_TESTS)[number];
 
 export interface BenchmarkSettings {
+  /** The number of requests per test. */
   requests: number;
+  /** The number of connections. */
   clients: number;
   /** The size of each value, in bytes. */
   dataSize: number;
+  /** The number of commands per round trip. */
   pipeline: number;
+  /** The tests, in order. */
   tests: BenchmarkTest[];
-  /** If true, also measures GET on the replicas. */
+  /** Reads are also measured on the replicas. */
   replicas: boolean;
 }
 
@@ -157,6 +161,7 @@ export function estimateBenchmarkTraffic(settings: BenchmarkSettings): number {
 /** The throughput and latencies of one `redis-benchmark` run. */
 export interface BenchmarkMetrics {
   requestsPerSecond: number;
+  /** The median latency. */
   p50Ms: number;
   p95Ms: number;
   p99Ms: number;

@@ -41,13 +41,15 @@ export interface FailoverPausePlan {
 
 /** The result of `pause`, as returned by every interface. Times are ISO 8601 in UTC. */
 export interface FailoverPauseResult {
+  /** Extending a pause keeps its `since`. */
   pause: { by: string; reason: string; since: string; until: string };
   /** The Sentinels' `down-after-milliseconds` during the pause. */
   downAfterMs: number;
+  /** The previous value, by Sentinel. Null for a Sentinel that did not reply. */
   previousDownAfterMs: FailoverPauseRecord["previousDownAfterMs"];
   /** The Sentinels that are not running. They receive the pause when they start. */
   downSentinels: NodeId[];
-  /** The Sentinels whose `down-after-milliseconds` had been changed manually, with that value. */
+  /** The Sentinels whose value had been set manually. They get the configured value after the pause. */
   manualOverrides: FailoverPausePlan["manualOverrides"];
 }
 
@@ -83,15 +85,15 @@ interface ResumeRequest {
   expired: boolean;
 }
 
-/**
- * Ends a failover pause. In the result, `paused` is true if there was a pause, and `problems` has one message for
- * each setting that could not be restored yet.
- */
-export const resumeFailoverOperation: Operation<
-  ResumeRequest,
-  { steps: Step[] },
-  { paused: boolean; problems: string[] }
-> = {
+interface FailoverResumeResult {
+  /** A pause was active. */
+  paused: boolean;
+  /** The settings that could not be restored yet. Any entry makes the exit code 1. */
+  problems: string[];
+}
+
+/** Ends a failover pause. */
+export const resumeFailoverOperation: Operation<ResumeRequest, { steps: Step[] }, FailoverResumeResult> = {
   propose: async (ctx, _, isShown) => {
     await assertHostsAvailable(ctx, `resuming ${ctx.topology.name}`);
     const hasSteps = isShown && (await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD)) !== null;

@@ -8,6 +8,7 @@ import {
   formatSwitchoverSchedule,
   isScheduleActive,
   toSwitchoverScheduleJson,
+  type SwitchoverScheduleJson,
 } from "../../../cluster/switchover-schedule.ts";
 import { withRecordLease, appendHistory, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
@@ -27,7 +28,9 @@ export type ScheduleRequest = Pick<SwitchoverSchedule, "at" | "to" | "reason" | 
 export const scheduleSwitchoverOperation: Operation<
   ScheduleRequest,
   SwitchoverPlan & { at: string },
-  SwitchoverSchedule
+  SwitchoverSchedule,
+  Context,
+  { scheduledSwitchover: SwitchoverScheduleJson }
 > = {
   propose: async (ctx, request) => {
     const plan = await prepareSchedule(ctx, request);
@@ -69,11 +72,21 @@ export const scheduleSwitchoverOperation: Operation<
   toJson: (schedule) => ({ scheduledSwitchover: toSwitchoverScheduleJson(schedule) }),
 };
 
-/** Cancels the pending switchover, or clears one that was dropped or failed. `canceled` is null if there is none. */
+interface CanceledSwitchoverJson {
+  /** The deleted schedule. Null if there was none. */
+  canceled: SwitchoverScheduleJson | null;
+}
+
+/** Cancels the pending switchover, or clears one that was dropped or failed. */
 export const cancelSwitchoverOperation: Operation<
   null,
-  { description: string | null },
-  { canceled: SwitchoverSchedule | null }
+  {
+    /** Null if there is no schedule. */
+    description: string | null;
+  },
+  { canceled: SwitchoverSchedule | null },
+  Context,
+  CanceledSwitchoverJson
 > = {
   propose: async ({ topology, runtime }) => {
     // A new supervisor pod has no state until it has restored it, so a missing schedule would prove nothing.

@@ -51,9 +51,13 @@ export interface SwitchoverRequest {
 
 export interface SwitchoverResult extends MasterMoveMeasurements {
   cluster: string;
+  /** The old master. */
   from: NodeId;
+  /** The requested or selected replica. */
   to: NodeId;
+  /** The previous config epoch. */
   epochBefore: number | null;
+  /** The value of `--reason`. */
   reason: string | null;
   /** The time from the first change until the cluster was healthy again. */
   totalMs: number;
@@ -115,10 +119,17 @@ export function listSwitchoverImpacts(topology: Topology, from: string, to: stri
   ];
 }
 
+interface SwitchoverJson extends Omit<SwitchoverResult, "requestedAt"> {
+  /** When the failover was requested; if coordinated, when the replica had caught up. */
+  requestedAt: string;
+}
+
 export const switchoverOperation: Operation<
   Pick<SwitchoverRequest, "to" | "reason">,
   SwitchoverPlan,
-  SwitchoverResult
+  SwitchoverResult,
+  Context,
+  SwitchoverJson
 > = {
   toJson: (result) => ({ ...result, requestedAt: new Date(result.requestedAt).toISOString() }),
   propose: async (ctx, { to }, isShown) => {

@@ -19,7 +19,11 @@ import { selectCensusReplica } from "./census-policy.ts";
 
 /** What uses the master's memory, as `vedette top` and the console show it. Sizes are in bytes, and times in Unix ms. */
 export interface MemoryReport {
-  /** Null if the master is unknown or does not reply. The census is then all that is known. */
+  /**
+   * Null if the master is unknown or does not reply.
+   *
+   * The census is then all that is known.
+   */
   master: {
     node: NodeId;
     usedBytes: number;
@@ -27,7 +31,7 @@ export interface MemoryReport {
     maxBytes: number;
     /** Null unless the memory grows steadily. */
     secondsUntilFull: number | null;
-    /** They add up to `usedBytes`. */
+    /** They add up to `usedBytes`. `unexplained` includes growth since the census. */
     parts: Record<MemoryPart, number>;
     cause: string;
   } | null;
@@ -41,9 +45,11 @@ export interface MemoryReport {
         baselineTime: number | null;
       })
     | null;
-  /** How to get a current census. Null if there is one. */
+  /** How to get a complete and current census. Null if there is one. */
   censusAdvice: SuggestedAction | null;
+  /** The 20 largest groups of keys. */
   groups: WithGrowth<KeyGroup>[];
+  /** The 10 largest keys of at least 256 KiB. */
   largeKeys: WithGrowth<LargeKey>[];
 }
 

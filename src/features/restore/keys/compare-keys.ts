@@ -34,17 +34,22 @@ export interface KeyComparison extends Record<KeyState, number> {
   prefixes: PrefixCount[];
   /** The first keys of each state except `equal`. */
   examples: { db: number; key: string; state: KeyState }[];
-  /** The memory of the keys to copy, and of the largest one, in bytes. */
+  /** The memory of the keys to copy. */
   bytes: number;
+  /** The memory of the largest one. */
   largestKeyBytes: number;
-  /** See `KeySource.expired`. A server hides the names of these keys, so they may not match the pattern. */
+  /**
+   * The source's expired keys, whether or not they match. Null if they could not be counted.
+   *
+   * A server hides the names of these keys. See `KeySource.expired`.
+   */
   expiredInSource: number | null;
 }
 
 export interface KeySelection {
-  /** A glob-style pattern, as in `SCAN MATCH`. */
+  /** The value of `--keys`: a glob-style pattern, as in `SCAN MATCH`. */
   pattern: string;
-  /** The databases to copy from. By default, all. */
+  /** The value of `--db`. By default, all databases are copied. */
   onlyDatabases?: readonly number[] | undefined;
   /** Whether keys that are `different` or `unknown` are copied too. */
   overwrite: boolean;

@@ -25,16 +25,19 @@ import { countFittingKeys } from "./memory-policy.ts";
 export interface KeyCopyOutcome {
   /** Missing keys that were copied. */
   created: number;
+  /** Keys that `--overwrite` replaced. */
   overwritten: number;
   /** Missing keys that a client has created since the plan. They keep the client's value. */
   createdByClients: number;
   /** Keys that have expired since the plan. */
   expired: number;
-  /** Keys that are too large, or that the master has rejected. `failures` has the first ones. */
+  /** Keys that are too large, or that the master has rejected. Any such key makes the exit code 1. */
   failed: number;
+  /** The first ten of them. In `key`, bytes other than printable ASCII are `\xNN`. */
   failures: { db: number; key: string; reason: string }[];
   /** Keys that were not copied because the copy stopped. After a lost connection, the master may have up to one batch of them. */
   remaining: number;
+  /** Why the copy stopped. It makes the exit code 1. */
   stopped: { cause: "memory" | "failover" | "interrupted" | "error"; message: string } | null;
 }
 

@@ -34,14 +34,22 @@ export interface KeyRestoreRequest extends Omit<KeyJob, "onProgress"> {
 export interface KeyRestorePlan extends KeySelection, KeyComparison {
   /** The ID of a backup or safety copy, the point in time, or the path of the file. */
   source: string;
+  /** What the source lacks, and the problems that `--force` has overridden. */
   warnings: string[];
+  /** The node that receives the keys. */
   master: NodeId;
-  /** The memory that the copy may use on the master, in bytes; null without `maxmemory`. */
+  /** The room on the master; null without `maxmemory`. */
   usableBytes: number | null;
-  /** What the master lacks besides keys. */
+  /** The names of those that the source has and the master lacks. */
   notRestored: Definitions;
-  /** With `--lost-writes`, its ID, `LostKeys.deleted`, and the number of its keys that only the master has. */
-  lostWrites: { id: string; deleted: number; undeleted: number } | null;
+  /** With `--lost-writes`. In a result, its counts and `kept` then make the exit code 1. */
+  lostWrites: {
+    id: string;
+    /** Its keys that clients have deleted since. */
+    deleted: number;
+    /** Its keys that only the master has. */
+    undeleted: number;
+  } | null;
 }
 
 export interface KeyRestoreResult
@@ -51,8 +59,9 @@ export interface KeyRestoreResult
       "source" | "warnings" | "pattern" | "master" | "equal" | "lostWrites" | "notRestored"
     >,
     KeyCopyOutcome {
-  /** Keys that are different or could not be compared, and that were left unchanged without `overwrite`. */
+  /** Keys that are different or could not be compared, and that were left unchanged without `--overwrite`. */
   kept: number;
+  /** The duration of the copy. */
   durationMs: number;
 }
 

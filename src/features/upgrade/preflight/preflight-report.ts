@@ -57,19 +57,20 @@ interface PreflightBlocker {
   fix: Advice;
 }
 
-/** The result of the preflight check that precedes an adoption or upgrade. See docs/reference/json-output.md. */
+/** The result of the preflight check that precedes an adoption or upgrade. */
 export interface PreflightReport {
   source: Release & { rdbVersion: number | null };
   target: Release & { rdbVersion: number | null };
-  /** Whether the target can load the source's RDB; null if unknown. */
+  /** The target can load the source's RDB format. From Redis 7.4 or later to Valkey 9, the result of the trial load. */
   rdbCompatible: boolean | null;
   /** The settings that differ, or null if the settings could not be compared. */
   settings: SettingDifference[] | null;
+  /** The source's users. */
   users: AclUserMigrationCheck[] | null;
   /** Whether a rollback is possible once the target has been master. */
   rollback: { possible: "yes" | "uncertain" | "no"; reason: string };
-  /** `fix` is the remedy as text. */
-  blockers: (PreflightBlocker & { fix: string; remedy: Remedy })[];
+  /** The reasons for a refusal. `fix` is the remedy as text. */
+  blockers: (Omit<PreflightBlocker, "fix"> & { fix: string; remedy: Remedy })[];
 }
 
 /** Compares the two sides of a migration and decides what blocks it. */

@@ -5,6 +5,7 @@ import {
   formatUserClients,
   type AclUserMigrationCheck,
 } from "./preflight-report.ts";
+import type { JsonHeader } from "../../../base/json-header.ts";
 import { PreflightRefusal } from "./preflight-refusal.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
@@ -41,6 +42,11 @@ function formatUser(user: AclUserMigrationCheck): string {
   return `${user.name}: ${user.canAuthenticate ? "kept" : "REJECTED by the target"}; clients: ${formatUserClients(user)}`;
 }
 
+/** The output of a command that the preflight check has refused. */
+export interface PreflightRefusalJson extends JsonHeader {
+  preflight: PreflightReport;
+}
+
 /** Waits for a migration command. If the preflight check refuses it, prints the report and rethrows. */
 export async function reportPreflightRefusal(
   { io, options }: Pick<Invocation, "io" | "options">,
@@ -51,7 +57,8 @@ export async function reportPreflightRefusal(
     return await command;
   } catch (error) {
     if (!(error instanceof PreflightRefusal)) throw error;
-    if (options.json === true) printJson(io, { schema: 1, cluster, preflight: error.report });
+    if (options.json === true)
+      printJson(io, { schema: 1, cluster, preflight: error.report } satisfies PreflightRefusalJson);
     else if (options.dryRun === true) io.out(formatPreflight(error.report));
     else io.log(formatPreflight(error.report));
     throw error;

@@ -4,6 +4,7 @@ import type { NodeId } from "../../../config/topology.ts";
 
 /** A parsed line from the log of a node or the supervisor. */
 export interface LogLine {
+  /** The name of the node or service. */
   node: NodeId;
   /**
    * Unix time in ms. A line without a timestamp (such as a stack trace) inherits the previous line's time;
@@ -11,7 +12,7 @@ export interface LogLine {
    */
   time: number | null;
   pid: number | null;
-  /** The role of the process when it wrote the line; null if the line has no role. */
+  /** The role of the process when it wrote the line. A `child` is a forked process. */
   role: "master" | "replica" | "sentinel" | "child" | null;
   level: "debug" | "verbose" | "notice" | "warning" | null;
   message: string;
