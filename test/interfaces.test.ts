@@ -2,6 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { findChanges, findUnannouncedChanges, listAnnouncedFacts } from "./interfaces/compare-facts.ts";
 import { EXTRACTORS, listFacts, type InterfaceKind } from "./interfaces/list-facts.ts";
+import { correctReleasedFacts } from "./interfaces/released-corrections.ts";
 import { readRepoFile, repoFiles } from "./repo-files.ts";
 
 const existingFiles = new Set(repoFiles);
@@ -15,7 +16,7 @@ it("has an upgrade step in CHANGELOG.md for each incompatible change since the l
 
   const announced = listAnnouncedFacts(readRepoFile("CHANGELOG.md"), version);
   expect(
-    findUnannouncedChanges(released, current, announced),
+    findUnannouncedChanges(correctReleasedFacts(released), current, announced),
     `these facts changed since ${version}; undo the change, or add a step with <!-- interface: FACT --> to "Upgrading" in CHANGELOG.md`,
   ).toEqual([]);
 });
@@ -50,10 +51,12 @@ const EDITS: Record<InterfaceKind, Edit[]> = {
   ],
   "chart defaults": [["chart/values.yaml", "\nsize: dev", "\nsize: small", 'chart size: default "dev"']],
   "JSON fields": [
-    [JSON_PAGE, /^\| `quorum.needed`.*\n/m, "", "json status quorum.needed: number"],
-    [JSON_PAGE, /(`quorum.needed` *\| number)/, "$1 or null", "json status quorum.needed: number"],
-    [JSON_PAGE, "{check, ok, detail}", "{check, ok}", "json health checks.detail"],
-    [JSON_PAGE, "`isMaster`", "nothing else", "json stop isMaster"],
+    [JSON_PAGE, /^ +- `needed`.*\n/m, "", "json status quorum.needed: number"],
+    [JSON_PAGE, "`needed` (number", "$& or null", "json status quorum.needed: number"],
+    [JSON_PAGE, /^ +- `detail`.*\n/m, "", "json health checks.detail: string"],
+    [JSON_PAGE, "[Finding](#finding)", "objects", "json status findings.code: string"],
+    [JSON_PAGE, "`agent-down`, ", "", "json status hosts.state: can be agent-down"],
+    [JSON_PAGE, "`isMaster`", "nothing else", "json stop isMaster: boolean"],
     [JSON_PAGE, "`LEASE_HELD`", "`BUSY`", "json (errors) LEASE_HELD"],
   ],
   "HTTP endpoints": [

@@ -1,7 +1,6 @@
 import { expect, it } from "vitest";
-import { readDocumentedErrorCodes } from "../../test/support/documented-fields.ts";
 import { formatErrorDocument, toErrorJson } from "./error-json.ts";
-import { createRefusalError, ERROR_CODES, getErrorCode, UsageError, VedetteError } from "./errors.ts";
+import { createRefusalError, getErrorCode, UsageError, VedetteError } from "./errors.ts";
 import { advise, renderAdvice, setting, shell, vedette, type Advice } from "./remedy.ts";
 import { parseErrorDocument, parseLocalErrorDocument } from "./reported-error.ts";
 
@@ -63,8 +62,4 @@ it.each(["", "text", "null", '{"schema":1}', '{"error":"why"}'])("finds no error
 
 it("does not mistake an error's code for that of a system error", () => {
   expect(getErrorCode(new VedetteError("x"))).toBeNull();
-});
-
-it("documents every code", () => {
-  expect(readDocumentedErrorCodes()).toEqual(ERROR_CODES);
 });

@@ -20,7 +20,6 @@ import { renderFlushResult, renderFlushPlan } from "../features/lifecycle/flush-
 import { renderReplicationTestResult } from "../features/drills/test-replication-command.ts";
 import { TERMINAL_WIDTH } from "../terminal/table.ts";
 import { createColors, NO_COLORS, type Colors } from "../terminal/colors.ts";
-import { isCommandField, readDocumentedFields } from "../../test/support/documented-fields.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../test/golden/${name}.txt`, import.meta.url).pathname;
 
@@ -243,31 +242,4 @@ it("shows a backup directory as a relative path only if it is inside the working
 it("uses the singular for one sampled key", () => {
   const manifest = { ...goodBackup, verified: goodBackup.verified && { ...goodBackup.verified, samples: 1 } };
   expect(renderBackupResult(manifest, "backups", NO_COLORS)).toContain("1 sampled key compared");
-});
-
-/**
- * Lists a value's field paths as docs/reference/json-output.md writes them: `a`, `b.c`, `d[].e`, `f[]`. A map of counts
- * by database is one field.
- */
-function listFieldPaths(value: object, prefix = ""): string[] {
-  return Object.entries(value).flatMap(([name, field]: [string, unknown]) => {
-    const path = prefix + name;
-    if (Array.isArray(field)) {
-      const [first] = field as unknown[];
-      return typeof first === "object" && first !== null
-        ? listFieldPaths(first, `${path}[].`)
-        : [`${path}[]`];
-    }
-    const nested = typeof field === "object" && field !== null && !("db0" in field);
-    return nested ? listFieldPaths(field, `${path}.`) : [path];
-  });
-}
-
-it.each([
-  ["test-replication", { schema: 1, ...replicationResult }],
-  ["benchmark", { schema: 1, ...benchmarkResult }],
-  ["backup", goodBackup],
-  ["flush-all", { schema: 1, ...flushResult }],
-])("documents every field of %s --json in docs/reference/json-output.md", (command, value) => {
-  expect(readDocumentedFields(command)).toEqual(listFieldPaths(value).filter(isCommandField));
 });

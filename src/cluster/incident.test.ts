@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import { readDocumentedFields } from "../../test/support/documented-fields.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
 import { Incident, INCIDENT_KINDS, mergeIncidents, summarizeIncidents, toIncidentJson } from "./incident.ts";
 
@@ -97,10 +96,4 @@ describe("the advice", () => {
   ])("for %j names the way back", (fields, config, text) => {
     expect(toIncidentJson(config, { ...LOST, ...fields }).action).toContain(text);
   });
-});
-
-it("outputs the documented fields", () => {
-  expect(readDocumentedFields("history --incidents")).toEqual(
-    Object.keys(toIncidentJson(topology, LOST)).map((key) => `incidents[].${key}`),
-  );
 });

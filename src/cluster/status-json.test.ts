@@ -5,9 +5,7 @@ import {
   buildDefaultCluster,
 } from "../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
-import type { Progress } from "./snapshot.ts";
-import { toSentinelStatusJson, toStatusJson } from "./status-json.ts";
-import { isCommandField, readDocumentedFields } from "../../test/support/documented-fields.ts";
+import { toStatusJson } from "./status-json.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../test/golden/${name}`, import.meta.url).pathname;
 
@@ -42,29 +40,4 @@ it("outputs null for an unknown master, and a null node for an unmanaged master"
     host: "10.0.0.9",
     port: 1,
   });
-});
-
-it("has every field documented in docs/reference/json-output.md", () => {
-  const status = buildStatusJson(buildDefaultCluster());
-  const progress: Progress = { work: "load", done: 1, total: 2, unit: "bytes" };
-  const listFields = (prefix: string, value: object) => Object.keys(value).map((key) => prefix + key);
-  expect(readDocumentedFields("status")).toEqual([
-    ...listFields("", status).filter(isCommandField),
-    ...listFields("writes.", status.writes),
-    ...listFields("master.", status.master ?? {}),
-    ...listFields("quorum.", status.quorum),
-    ...listFields("nodes[].", status.nodes[0] ?? {}),
-    ...listFields("nodes[].progress.", progress),
-    ...listFields("sentinels[].", status.sentinels[0] ?? {}),
-    ...listFields("findings[].", status.findings[0] ?? {}),
-  ]);
-});
-
-it("outputs only the documented fields for sentinel-status", () => {
-  const { topology, snapshot } = buildDefaultCluster();
-  const { sentinels, ...status } = toSentinelStatusJson(topology, snapshot);
-  expect(readDocumentedFields("sentinel-status")).toEqual([
-    ...Object.keys(status).filter(isCommandField),
-    ...Object.keys(sentinels[0] ?? {}).map((key) => `sentinels[].${key}`),
-  ]);
 });

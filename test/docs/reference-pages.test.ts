@@ -7,6 +7,7 @@ import { getCommandName, renderCliPage } from "./cli-page.ts";
 import { renderConfigurationPage } from "./configuration-page.ts";
 import { renderFindingsPage } from "./findings-page.ts";
 import { renderHttpApiPage } from "./http-api-page.ts";
+import { renderJsonOutputPage } from "./json-output-page.ts";
 import { renderMetricsPage } from "./metrics-page.ts";
 import { renderSupportedVersionsPage } from "./supported-versions-page.ts";
 import { expectGeneratedFile } from "../generated-file.ts";
@@ -17,6 +18,7 @@ const PAGES: Record<string, () => string | Promise<string>> = {
   configuration: renderConfigurationPage,
   findings: renderFindingsPage,
   "http-api": renderHttpApiPage,
+  "json-output": renderJsonOutputPage,
   metrics: renderMetricsPage,
   "supported-versions": renderSupportedVersionsPage,
 };
@@ -27,8 +29,7 @@ it.each(Object.entries(PAGES))("docs/reference/%s.md matches the code", async (n
   await expectGeneratedFile(`docs/reference/${name}.md`, page);
 });
 
-// This page is written by hand, because most outputs are built from object literals that have no docstrings.
-it("docs/reference/json-output.md has a section for every command that accepts --json", () => {
+it("test/docs/json-outputs.ts has a section for every command that accepts --json", () => {
   const documented = parseMarkdownPage(readRepoFile("docs/reference/json-output.md"))
     .headings.flatMap(({ text }) => text.split(", "))
     .map((usage) => getCommandName(usage.replace("vedette ", "")));

@@ -1,11 +1,11 @@
 import { listChartDefaults, listChartValues, listConfigKeys } from "./schema-facts.ts";
+import { listJsonFields } from "./json-facts.ts";
 import {
   listAlerts,
   listCommands,
   listConfigDefaults,
   listFindingCodes,
   listHttpEndpoints,
-  listJsonFields,
   listMetrics,
   listOptions,
 } from "./page-facts.ts";

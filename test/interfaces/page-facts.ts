@@ -1,22 +1,22 @@
 // Reads facts from the pages in docs/reference/.
 
 /** A table row: its cells by column title, and the code in its first cell. */
-interface Row {
+export interface Row {
   names: string[];
   cells: Record<string, string | undefined>;
 }
 
 /** The text below a heading, up to the next heading of any level. */
-interface Section {
+export interface Section {
   title: string;
   rows: Row[];
   /** The text outside tables and code blocks. */
   prose: string;
 }
 
-const listMatches = (text: string, pattern: RegExp) =>
+export const listMatches = (text: string, pattern: RegExp) =>
   [...text.matchAll(pattern)].map(([, group = ""]) => group);
-const listCode = (text = "") => listMatches(text, /`([^`]+)`/g);
+export const listCode = (text = "") => listMatches(text, /`([^`]+)`/g);
 
 const splitCells = (line: string) =>
   line
@@ -32,7 +32,7 @@ function parseTable(table: string): Row[] {
   }));
 }
 
-function parseSections(page: string): Section[] {
+export function parseSections(page: string): Section[] {
   const tablePattern = /((?:^\|.*\n)+)/gm;
   const [, ...sections] = page.replaceAll(/^```[^]*?^```/gm, "").split(/^#{2,} /m);
   return sections.map((text) => ({
@@ -90,35 +90,6 @@ export function listConfigDefaults(page: string): string[] {
       ),
     ];
   });
-}
-
-/** Lists the documented fields of each output with their types, and the error codes. `a[].b` becomes `a.b`. */
-export function listJsonFields(page: string): string[] {
-  return parseSections(page).flatMap(({ title, rows, prose }) => {
-    const namesInProse = listCode(prose).filter((code) => /^[a-z][\w.]*$/.test(code));
-    const fields = [...rows.flatMap(listRowFields), ...namesInProse, ...listFieldsInBraces(prose)];
-    const outputs = title.startsWith("`")
-      ? listCode(title).map((usage) => usage.replaceAll(/^vedette | --json| [A-Z]+\b/g, ""))
-      : [`(${title.toLowerCase()})`];
-    return outputs.flatMap((output) => fields.map((field) => `json ${output} ${field.replaceAll("[]", "")}`));
-  });
-}
-
-function listRowFields({ names, cells }: Row): string[] {
-  const type = cells.Field === undefined ? "" : cells.Type;
-  const children = [
-    ...listFieldsInBraces(cells.Description),
-    ...listCode((cells["Other fields"] ?? cells.Fields)?.replace(/ \(.*?\)/, "")),
-  ];
-  return names.flatMap((name) => [
-    type ? `${name}: ${type}` : name,
-    ...children.map((child) => `${name}.${child}`),
-  ]);
-}
-
-/** Returns `a` and `b` for the notation `{a, b}`. */
-function listFieldsInBraces(text = ""): string[] {
-  return listMatches(text, /`\{([^`]+)\}`/g).flatMap((fields) => listMatches(fields, /(\w+)/g));
 }
 
 /** Lists each endpoint with its parameters and status codes. */

@@ -53,7 +53,8 @@ function findCalls(node: ts.Node, callee: string): ts.CallExpression[] {
   return node.getChildren().flatMap((child) => findCalls(child, callee));
 }
 
-const splitUnion = (type: ts.Type) => (type.isUnion() ? type.types : [type]);
+/** Returns the members of a union, or else the type itself. */
+export const splitUnion = (type: ts.Type) => (type.isUnion() ? type.types : [type]);
 
 /** Returns the public properties that Vedette declares, which excludes those of strings, arrays and `Error`. */
 function listOwnProperties(type: ts.Type): ts.Symbol[] {
@@ -102,11 +103,11 @@ const OPTIONS: ts.CompilerOptions = {
 /** Parsed files by path and text. Parsing takes most of the time, and a test compiles several variants of the sources. */
 const parsedFiles = new Map<string, ts.SourceFile>();
 
-/** Loads a file and its imports: src/ through `read`, and of the packages only Zod, which infers many of the types. */
-function compile(read: ReadFile, entry: string) {
+/** Loads a file and its imports: src/ and test/ through `read`, and of the packages only Zod, which infers many of the types. */
+export function compile(read: ReadFile, entry: string) {
   const readFile = (fileName: string) => {
     const path = relative(repoRoot, fileName);
-    if (path.startsWith("src/")) return read(path);
+    if (/^(?:src|test)\//.test(path)) return read(path);
     return /node_modules\/(?:zod|@typescript)\//.test(path) ? ts.sys.readFile(fileName) : undefined;
   };
   const program = ts.createProgram([join(repoRoot, entry)], OPTIONS, {
@@ -122,5 +123,5 @@ function compile(read: ReadFile, entry: string) {
       return parsedFiles.get(fileName);
     },
   });
-  return { checker: program.getTypeChecker(), file: program.getSourceFile(join(repoRoot, entry)) };
+  return { program, checker: program.getTypeChecker(), file: program.getSourceFile(join(repoRoot, entry)) };
 }

@@ -4,7 +4,6 @@ import { join, relative } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { createSilentIo } from "../../../test/support/cli.ts";
-import { readDocumentedFields } from "../../../test/support/documented-fields.ts";
 import { listTopologyProblems } from "../../../test/support/topology-text.ts";
 import { UsageError } from "../../base/errors.ts";
 import { loadTopology } from "../../config/load-topology.ts";
@@ -120,7 +119,7 @@ it("keeps a value that YAML would read as a number or a comment", async () => {
   });
 });
 
-it("prints the next commands with the file's flag, and the documented fields with --json", async () => {
+it("prints the next commands with the file's flag with --json", async () => {
   const { next, ...others } = JSON.parse(await init({ ...getHostsOptions(), json: true }));
   expect(others).toEqual({ schema: 1, file: getFile() });
   expect(next.map(({ action }: { action: string }) => action)).toEqual(
@@ -128,10 +127,6 @@ it("prints the next commands with the file's flag, and the documented fields wit
       (command) => `vedette ${command} -f ${getFile()}`,
     ),
   );
-  expect(readDocumentedFields("init")).toEqual([
-    "file",
-    ...Object.keys(next[0]).map((key) => `next[].${key}`),
-  ]);
 });
 
 it.each([

@@ -105,7 +105,9 @@ describe("an encrypted archive in a cluster without the private key", () => {
       source: "archive",
       keys: { db0: 3 },
     });
-    expect(Object.keys(result).filter(isCommandField)).toEqual(readDocumentedFields("test-restore"));
+    expect(Object.keys(result).filter(isCommandField).toSorted()).toEqual(
+      readDocumentedFields("test-restore").toSorted(),
+    );
     expect(await readState()).toEqual(before);
     expect(await listTestFindings(cluster)).toEqual([]);
     expect(await getChecklistResult(cluster)).toBe("pass");

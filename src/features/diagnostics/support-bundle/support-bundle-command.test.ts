@@ -1,10 +1,8 @@
 import { expect, it } from "vitest";
 import { createBundleManifestEntry, createBundleManifest, createBundleReadme } from "./bundle-manifest.ts";
 import { formatBundleName } from "./bundle-file.ts";
-import { toSupportBundleJson } from "./support-bundle.ts";
 import { renderSupportBundleResult } from "./support-bundle-command.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
-import { isCommandField, readDocumentedFields } from "../../../../test/support/documented-fields.ts";
 
 const NOW = Date.UTC(2026, 10, 23, 9, 2, 5);
 const BUNDLE_INFO = {
@@ -60,17 +58,3 @@ it("generates a name that is valid on any file system", () => {
     "vedette-support-my_cluster_of_mine-20261123T090205Z",
   );
 });
-
-it("documents every JSON field in docs/reference/json-output.md", () => {
-  const fields = [...listFieldPaths(toSupportBundleJson(bundle), "")].filter(isCommandField);
-  expect(readDocumentedFields("support-bundle")).toEqual(expect.arrayContaining(fields));
-});
-
-/** Yields the paths of a value's leaf fields as docs/reference/json-output.md writes them: `a`, `b.c`, `d[].e`, `f`. */
-function* listFieldPaths(value: unknown, prefix: string): Generator<string> {
-  if (Array.isArray(value) && typeof value[0] === "object") yield* listFieldPaths(value[0], `${prefix}[]`);
-  else if (typeof value === "object" && value !== null && !Array.isArray(value))
-    for (const [name, child] of Object.entries(value))
-      yield* listFieldPaths(child, prefix === "" ? name : `${prefix}.${name}`);
-  else yield prefix;
-}
