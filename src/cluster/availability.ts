@@ -21,7 +21,7 @@ export interface AvailabilityAnswer {
   /** Null if unknown. */
   ok: boolean | null;
   /**
-   * Why the answer is no or unknown.
+   * Why `ok` is false or null.
    *
    * A clause for use in a sentence. Null if the answer is yes.
    */
@@ -58,7 +58,7 @@ export interface WriteAvailability extends AvailabilityAnswer {
   /** The duration of the write probe, or null if it failed. */
   latencyMs: number | null;
   /**
-   * The addresses that clients use. Empty if they were not probed, as while the master fails.
+   * The addresses that clients use. Empty if they were not probed, for example because the master is failing.
    *
    * Absent means empty.
    */

@@ -13,7 +13,7 @@ export interface KeyGroup {
   type: string;
   keys: number;
   /**
-   * The sum of `MEMORY USAGE`.
+   * The size according to `MEMORY USAGE`.
    *
    * That command estimates the size of a large collection from some of its elements.
    */
@@ -58,8 +58,11 @@ export interface LargeKey extends Pick<KeyGroup, "database" | "pattern" | "type"
   hasTtl: boolean;
 }
 
-/** Adds the change in bytes since the census's baseline, which is null without a baseline. */
-export type WithGrowth<T> = T & { growthBytes: number | null };
+/** Adds the growth to a group or a large key. */
+export type WithGrowth<T> = T & {
+  /** The change in size since the census's `baselineTime`, or null without a baseline. */
+  growthBytes: number | null;
+};
 
 /** The parts of `used_memory` that `INFO` reports, in bytes. */
 export interface MemoryOverhead {

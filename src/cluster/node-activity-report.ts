@@ -22,7 +22,7 @@ export const CLIENT_HOLDINGS = ClientHoldings.keyof().options;
 /** The connections with the same name pattern, user and source host. Replication links belong to no group. */
 const ClientGroup = z.object({
   /**
-   * The fixed parts of the name, or null if the connections have none.
+   * The fixed parts of the client name, or null if the connections have no name.
    *
    * The result of `toNamePattern`.
    */
@@ -46,7 +46,7 @@ const ClientGroup = z.object({
   lastCommand: z.string().nullable(),
   ...ClientHoldings.shape,
   /**
-   * The address of the connection with the largest holdings, or null if none has any.
+   * The address of the connection that holds the most of the resources below, or null if none holds any.
    *
    * Unnamed connections from one host can belong to several processes, so this can be another process than that of
    * `address`.
@@ -111,7 +111,9 @@ export type LoadCauseKind = LoadCause["kind"];
 /** What used a node's main thread and connections during an interval. It contains only the fixed parts of client names. */
 export const ActivityReport = z.object({
   node: z.string(),
-  /** `supervisor` if the node refused the connection, so that this is the last recorded report. */
+  /**
+   * `supervisor` if the node refused the connection. The values are then the last ones that the supervisor recorded.
+   */
   source: z.enum(["node", "supervisor"]),
   /** The end of the interval (Unix ms). */
   time: z.number(),
@@ -124,7 +126,7 @@ export const ActivityReport = z.object({
   latencyMs: z.number().nullable(),
   /** The commands that took the most time, in descending order. */
   commands: z.array(CommandUsage),
-  /** [Other work](docs/runbooks/overload.md) of the main thread, in descending order. */
+  /** [Other work](docs/runbooks/overload.md#diagnosis) of the main thread, in descending order. */
   causes: z.array(LoadCause).default([]),
   clients: z.number(),
   maxClients: z.number().nullable(),

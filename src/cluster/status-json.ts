@@ -35,7 +35,7 @@ export interface SentinelConsensusJson extends JsonHeader {
 
 /** The output of `vedette status --json`. */
 export interface StatusJson extends SentinelConsensusJson {
-  /** Whether the master accepts writes. */
+  /** Whether the master accepts writes. See [Availability](docs/concepts/how-it-works.md#availability). */
   writes: Required<Omit<WriteAvailability, "since">> & {
     /** The start of the outage, if the supervisor recorded it. */
     since: string | null;
@@ -52,7 +52,7 @@ export interface StatusJson extends SentinelConsensusJson {
   sentinels: SentinelJson[];
   /** The active failover pause. */
   pause: { by: string; reason: string; since: string; until: string } | null;
-  /** It stays if the switchover was dropped or failed. */
+  /** The scheduled switchover, or the last one if it was dropped or failed. */
   scheduledSwitchover: SwitchoverScheduleJson | null;
   /**
    * The proxy, the console and the monitoring services.
@@ -100,7 +100,7 @@ export interface NodeJson extends ProcessJson {
   hostName: string | null;
   host: string;
   port: number;
-  /** A `waiting` node is in safe start. */
+  /** A `waiting` node is in [safe start](docs/concepts/how-it-works.md#safe-start). */
   state: NodeState;
   /** As the node reports it. */
   role: "master" | "replica" | null;

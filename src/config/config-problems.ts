@@ -18,7 +18,7 @@ export interface ConfigProblem {
   /** The offending value, truncated for display. Never contains a secret. */
   found: string | null;
   message: string;
-  /** The remedy as text without markup. */
+  /** The suggested fix, as plain text. */
   hint: string | null;
   remedy: Remedy | null;
 }

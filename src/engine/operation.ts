@@ -31,7 +31,7 @@ export interface Impact {
   /** `destructive` if writes fail or data can be lost. */
   severity: "disruptive" | "destructive";
   /**
-   * The effect as a clause.
+   * A description of the effect.
    *
    * It starts in lowercase and has no final period. `assertImpactsConfirmed` compares it, so apart from quantities it
    * must not change while the cluster is stable.
@@ -51,7 +51,7 @@ export function createDestructiveImpact(area: Impact["area"], text: string): Imp
 
 /** A plan as a user reviews it. An operation without impacts is harmless. */
 export interface OperationPreview {
-  /** One clause for each step, in order. */
+  /** The steps as text, in order. */
   steps: string[];
   /** The expected effects on clients. Empty for a harmless plan. */
   impacts: Impact[];

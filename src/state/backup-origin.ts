@@ -13,7 +13,11 @@ export const BackupOrigin = z.object({
    * suggested to the operator.
    */
   id: z.string().regex(/^[\w-]{1,64}$/),
-  /** The cluster's location when the origin was recorded. For display only. */
+  /**
+   * With `directory`, where the cluster ran.
+   *
+   * A copied state directory keeps its `id`, so `findLocationKeepReason` also compares these two fields.
+   */
   host: z.string().transform(toSingleLine),
   directory: z.string().transform(toSingleLine),
 });

@@ -31,7 +31,7 @@ export type Divergence = z.infer<typeof Divergence>;
 /** An event that can lose writes: a failover, or a start as master without a clean stop. Times are in Unix ms. */
 export const FailoverEntry = z.object({
   id: z.string().regex(/^[\w-]+$/),
-  /** The config epoch. Null for a master's restart, such as after a power cut. */
+  /** The config epoch. Null if the master restarted without a failover, such as after a power cut. */
   epoch: z.number().nullable(),
   /** True if epochs are missing before this one, until evidence shows that no other failover has used them. */
   hasGap: z.boolean(),

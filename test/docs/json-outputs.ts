@@ -257,7 +257,10 @@ export interface JsonOutputs {
         | ResultOf<typeof commitRestoreOperation>
         | ResultOf<typeof rollBackRestoreOperation>;
     };
-    /** An `equal` key already has the same value and TTL. */
+    /**
+     * The master lacks a `missing` key, and has an `equal` one with the same value and TTL. An `unknown` key could not be
+     * compared.
+     */
     "restore --keys": {
       main: ResultOf<typeof restoreKeysOperation>;
       "The plan has `source`, `warnings`, `pattern`, `master`, `equal`, `lostWrites`, `notRestored` and": Omit<
@@ -315,7 +318,7 @@ export interface JsonOutputs {
     "Backup summary": { main: BackupSummaryJson };
     "Backups of another cluster": { main: ForeignBackupsJson };
     "AOF archive": { main: ArchiveJson };
-    /** The keys of one database whose names match a [pattern](docs/guides/top.md). */
+    /** The keys of one database whose names match a [pattern](docs/guides/top.md#memory). */
     "Key prefix": { main: PrefixCount };
   };
 }

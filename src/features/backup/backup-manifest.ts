@@ -166,8 +166,8 @@ const manifestFieldsSchema = z.object({
    */
   isScheduled: z.boolean().default(false),
   /**
-   * A large drop in key count after this backup, and the keys that were left. It pins the backup until it is
-   * acknowledged.
+   * A large drop in key count after this backup, which pins the backup until you acknowledge the incident. `keys` is
+   * the count after the drop.
    */
   fall: z.object({ time: displayTextSchema, keys: z.number() }).nullable().default(null),
   /** Version 0.1.0 has unpinned the backup after an acknowledgment. Later versions set `fall` to null. */

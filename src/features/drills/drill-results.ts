@@ -7,13 +7,11 @@ import type { DrillNodeState } from "../history/role-timeline.ts";
 
 /** The types of a drill's results. All times are in ms since the fault, and negative before it. */
 
-/**
- * The writes that a replaced master accepted. `ms` is the time from the first to the last of them on the
- * node's own clock, or 0 if there were none.
- */
+/** The writes that a replaced master accepted. */
 export interface SplitBrainWrites {
   writes: number;
   nodes: NodeId[];
+  /** The time from the first to the last of these writes on the node's own clock, or 0 if there were none. */
   ms: number;
 }
 
@@ -124,11 +122,14 @@ export interface DrillCheck {
 
 export interface DrillRunResult {
   scenario: DrillScenarioId;
+  /** The run passed. */
   ok: boolean;
   /** The start of the run (Unix time in ms). */
   startedAt: number;
   durationMs: number;
+  /** The master and its config epoch before the run. */
   before: { master: NodeId; epoch: number | null };
+  /** The same after the run. */
   after: { master: NodeId | null; epoch: number | null };
   /** The promoted nodes, in order. */
   promoted: NodeId[];

@@ -21,7 +21,7 @@ export interface AvailabilityPeriod extends TimeSpan {
    * A `WriteFailureCause`, or null if it is not known.
    */
   cause: string | null;
-  /** The same as a clause. */
+  /** The same as text. */
   reason: string | null;
 }
 

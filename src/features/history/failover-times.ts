@@ -22,6 +22,7 @@ export interface FailoverTimes {
   agreed: number | null;
   /** A failover was requested from a Sentinel. */
   requested: number | null;
+  /** A Sentinel was elected to lead the failover. */
   elected: number | null;
   /** The selected replica became master. */
   promoted: number | null;

@@ -53,7 +53,7 @@ export interface HistoryJson extends JsonHeader<2> {
 /** A recorded event in `--json` output, without its source. */
 export interface HistoryEventJson {
   time: string;
-  /** `availability` is a checkpoint, or means that an answer became unknown. */
+  /** `availability` is a checkpoint, or means that the state of writes, discovery or failover became unknown. */
   kind: HistoryEvent["kind"];
   /** The affected node. */
   node: string | null;

@@ -86,7 +86,7 @@ type SpanJson<Span extends TimeSpan> = { from: string; until: string } & Omit<Sp
 export interface AvailabilityJson extends SpanJson<TimeSpan>, AvailabilityTotals {
   /** The write outages. */
   gaps: SpanJson<WriteGap>[];
-  /** Consecutive periods with one answer each. */
+  /** For writes, discovery and failover, the consecutive periods in which the state was the same. */
   periods: Record<"writes" | "discovery" | "failover", SpanJson<AvailabilityPeriod>[]>;
 }
 

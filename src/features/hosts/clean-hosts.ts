@@ -19,10 +19,13 @@ import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /** What `clean` deletes on one host. */
 interface HostCleanup {
+  /** The host's name. */
   name: string;
+  /** The systemd units. */
   units: string[];
   /** All directories except that of the backups. */
   directories: string[];
+  /** The backup directories, which are not deleted. */
   keptBackups: string[];
 }
 

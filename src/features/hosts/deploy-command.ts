@@ -326,8 +326,11 @@ function confirmFullRestart(
 /** The output of `--dry-run --json` if a host needs a change. */
 export interface DeploymentPlanJson extends JsonHeader, RevisionComparison {
   hosts: { name: string; changes: string[] }[];
+  /** The changes for which all nodes must stop at once, as text. */
   restartOnlyChanges: readonly string[];
+  /** The steps that remove hosts, as text. */
   removalSteps: readonly string[];
+  /** The risks and warnings, as text. */
   costs: string[];
   output: string;
 }

@@ -24,6 +24,7 @@ import { hashSettings, listSettingChanges } from "./setting-changes.ts";
 export interface RevisionComparison {
   /** Null until a deployment has completed. */
   deployedRevision: { revision: number; by: string; time: string } | null;
+  /** The differences from the deployed settings, as text. */
   settingChanges: string[];
   /** The [changes that the file undoes](docs/guides/hosts.md#several-operators). */
   undoneChanges: Omit<LoggedChange, "previous">[];

@@ -8,7 +8,7 @@ export interface RebootPlan {
   order: string[];
   /** The host of the master, which switches over before it reboots. */
   masterHost: string;
-  /** The risks to the cluster while a host is down, one clause each. */
+  /** The risks to the cluster while a host is down, as text. */
   costs: string[];
 }
 

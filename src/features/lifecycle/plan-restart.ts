@@ -15,10 +15,10 @@ export interface RestartPlan {
   switchoverFrom: NodeId | null;
   /** Set if the single node to restart is the master and it restarts without a switchover. */
   asMaster?: true;
-  /** The risks to the cluster, one clause each. */
+  /** The risks to the cluster, as text. */
   costs: string[];
   /**
-   * The [problems with the write rate](docs/guides/maintenance.md#rolling-restart).
+   * The [problems with the write rate](docs/guides/maintenance.md#restarts-under-a-high-write-rate).
    *
    * The result of `checkReplicasCanResync`, if it applies.
    */

@@ -73,8 +73,8 @@ export interface LostWritesReplayResult {
   /** Number of writes that were skipped and remain in the store. Any such write makes the exit code 1. */
   skipped: number;
   /**
-   * The same number for each cause that occurs. `untracked` means that the backlog was too short, and a `dependent`
-   * write depends on a skipped one.
+   * The number of skipped writes, by cause. A client (`changed`) or an earlier replay (`interrupted`) may have written
+   * the key, or the backlog was too short to tell (`untracked`). A `dependent` write depends on a skipped one.
    */
   causes: Partial<Record<SkipCause, number>>;
   /** The modified keys that caused writes to be skipped, as `DB:KEY` with one character per byte. */

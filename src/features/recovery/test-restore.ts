@@ -45,7 +45,7 @@ interface RestoredData {
 }
 
 export interface RestoreTestResult {
-  /** `failed` is a fact about the stored data. `unknown` means that the test could not finish. */
+  /** `failed` means that the stored data has a problem. `unknown` means that the test could not finish. */
   result: "passed" | "failed" | "unknown";
   /** Null if nothing was loaded. */
   restored: RestoredData | null;

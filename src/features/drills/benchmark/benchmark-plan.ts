@@ -163,8 +163,11 @@ export interface BenchmarkMetrics {
   requestsPerSecond: number;
   /** The median latency. */
   p50Ms: number;
+  /** The 95th percentile of the latency. */
   p95Ms: number;
+  /** The 99th percentile of the latency. */
   p99Ms: number;
+  /** The maximum latency. */
   maxMs: number;
 }
 

@@ -33,9 +33,10 @@ export interface MemoryReport {
     secondsUntilFull: number | null;
     /** They add up to `usedBytes`. `unexplained` includes growth since the census. */
     parts: Record<MemoryPart, number>;
+    /** What fills the memory, as text. */
     cause: string;
   } | null;
-  /** Null unless the memory is nearly full or will be soon. */
+  /** The suggested fix. Null unless the memory is nearly full or will be soon. */
   cure: SuggestedAction | null;
   census:
     | (Pick<KeyCensusSummary, "time" | "durationMs" | "node" | "keys" | "stopReason"> & {

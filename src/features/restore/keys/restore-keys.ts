@@ -40,14 +40,14 @@ export interface KeyRestorePlan extends KeySelection, KeyComparison {
   master: NodeId;
   /** The room on the master; null without `maxmemory`. */
   usableBytes: number | null;
-  /** The names of those that the source has and the master lacks. */
+  /** The function libraries and search indexes that the source has and the master lacks. They are not copied. */
   notRestored: Definitions;
-  /** With `--lost-writes`. In a result, its counts and `kept` then make the exit code 1. */
+  /** Null without `--lost-writes`. With it, the exit code is 1 unless `deleted`, `undeleted` and `kept` are all 0. */
   lostWrites: {
     id: string;
-    /** Its keys that clients have deleted since. */
+    /** Keys of the lost writes that were left out, because clients have deleted them since the failover. */
     deleted: number;
-    /** Its keys that only the master has. */
+    /** Keys of the lost writes that only the master has. They are kept, although a lost write may have deleted them. */
     undeleted: number;
   } | null;
 }
