@@ -195,7 +195,7 @@ it("reports lost BullMQ jobs as not recovered, and the guide's code enqueues the
         (newMaster) => withQueue(newMaster, (queue) => queue.add("newer", {}, opts)),
       );
       const { code, out } = await replaySavedWrites(stage);
-      expect([code, out]).toEqual([1, expect.stringMatching(/not recovered: .*\n +\d+ db0 bull:\*\n/)]);
+      expect([code, out]).toEqual([1, expect.stringMatching(/not recovered: .*\n +20 db0 bull:mail:\*\n/)]);
 
       const saved = await checker.operator.run(listProcedures(out).at(1)!.commands[0]!.args!);
       const guide = readFileSync(new URL("../../../docs/guides/recovery.md", import.meta.url), "utf8");
