@@ -91,5 +91,6 @@ These programs have not run with Vedette. The tests check only Vedette's side.
 | Amazon's network policy controller (EKS) | An egress rule admits a Service if it matches the Service's selector. |
 
 The chart's rules are tested with \`promtool\`, but not with the Prometheus Operator. No test uses EKS Pod Identity, a cloud's load balancer, or a migration from a managed service.
-Backups in S3 are tested against OpenStack Swift's S3 API over HTTP, but not against Amazon S3.`;
+Backups in S3 are tested against OpenStack Swift's S3 API over HTTP, but not against Amazon S3.
+redis-py, go-redis, Jedis and Lettuce are tested as builds from their release tags, not as published packages.`;
 }
