@@ -22,7 +22,7 @@ done 2>/dev/null; true`;
 export async function benchIdle(bench: BenchContext): Promise<Measurement[]> {
   const measurements: Measurement[] = [];
   for (const [label, yaml] of [
-    ["defaults", ""],
+    ["open cache", ""],
     ["production settings", PRODUCTION_YAML],
   ] as const) {
     const cluster = await ManagedCluster.create(bench.cleanup, {}, yaml);
