@@ -13,8 +13,14 @@ import { watchSentinels } from "../../support/watch-sentinels.ts";
 
 // The fault harness ends a stall at each Sentinel event, without waiting for the supervisor as these tests do.
 
+interface StallOptions {
+  getOthersToStall?: (cluster: LiveCluster) => NodeId[];
+  /** The event at which the Sentinel that reports it is frozen. */
+  freezeSentinelAt?: string;
+}
+
 /** Starts a cluster, and freezes its master with a client connected. */
-async function stallMaster(yaml: string, getOthersToStall: (cluster: LiveCluster) => NodeId[] = () => []) {
+async function stallMaster(yaml: string, { getOthersToStall = () => [], freezeSentinelAt }: StallOptions) {
   const cluster = await LiveCluster.createAndStart(yaml + SHORT_DOWN_AFTER_YAML, { supervisor: true });
   onTestFinished(() => cluster.destroy());
   const master = await cluster.getMaster();
@@ -24,7 +30,12 @@ async function stallMaster(yaml: string, getOthersToStall: (cluster: LiveCluster
   const client = await connectNode(cluster.ctx, cluster.topology.redis.nodes[0], 60_000);
   onTestFinished(() => client.close());
   const events = new Set<string>();
-  onTestFinished(await watchSentinels(cluster.ctx, ({ event }) => void events.add(event.channel)));
+  // One subscription does both, because a frozen Sentinel may never send the event to a second one.
+  const stop = await watchSentinels(cluster.ctx, ({ sentinel, event }) => {
+    if (event.channel === freezeSentinelAt) void cluster.runtime.control.injectFault(sentinel, "hang");
+    events.add(event.channel);
+  });
+  onTestFinished(stop);
   for (const node of [master, ...getOthersToStall(cluster)])
     await cluster.runtime.control.injectFault(node, "hang");
   const log = join(cluster.runtime.paths.logs, "supervisor.log");
@@ -46,15 +57,10 @@ async function stallMaster(yaml: string, getOthersToStall: (cluster: LiveCluster
 }
 
 it("confirms no write on a stalled master that resumes while its successor is being promoted", async () => {
-  const { cluster, client, resumeAfter } = await stallMaster(
-    "durability: confirmed\nfailover: { propagate: off }\n",
-  );
   // Without propagation and with a frozen leader, the other replica stays attached to the old master.
-  const stop = await watchSentinels(cluster.ctx, ({ sentinel, event }) => {
-    if (event.channel === "+failover-state-wait-promotion")
-      void cluster.runtime.control.injectFault(sentinel, "hang");
+  const { client, resumeAfter } = await stallMaster("durability: confirmed\nfailover: { propagate: off }\n", {
+    freezeSentinelAt: "+failover-state-wait-promotion",
   });
-  onTestFinished(stop);
   const replies = client.callPipelined([
     ["SET", "late", "1"],
     ["WAIT", 1, 0],
@@ -66,7 +72,7 @@ it("confirms no write on a stalled master that resumes while its successor is be
 
 it("ends the pause if Sentinel aborts the failover", async () => {
   const listReplicas = (cluster: LiveCluster) => cluster.listDataNodeIds().slice(1);
-  const { cluster, client, resumeAfter } = await stallMaster("", listReplicas);
+  const { cluster, client, resumeAfter } = await stallMaster("", { getOthersToStall: listReplicas });
   let isDisconnected = false;
   client.onClose(() => (isDisconnected = true));
   await resumeAfter("-failover-abort-no-good-slave", "ending its write pause");
