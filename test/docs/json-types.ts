@@ -109,7 +109,7 @@ function convertFields(checker: ts.TypeChecker, objects: readonly ts.Type[], pat
 }
 
 /**
- * Returns the properties in the order of the source code, starting with the declaration that contributes the most.
+ * Returns an object's properties, grouped by the type that declares them: the largest group first, each in source order.
  * The compiler's order scatters the properties of `Pick` and `Omit`.
  */
 function listProperties(object: ts.Type): ts.Symbol[] {

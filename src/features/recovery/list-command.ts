@@ -53,7 +53,7 @@ export interface BackupListJson extends BackupCatalogJson {
   hidden: BackupSummaryJson[];
   /** The same for the AOF archive. */
   hiddenArchive: ArchiveJson;
-  /** The backups of other clusters in this location. */
+  /** The backups of other clusters that share this backup store. */
   others: ForeignBackupsJson[];
   /** The AOF archives of other clusters. */
   otherArchives: ArchiveJson;
