@@ -49,6 +49,43 @@ it.each([
   expect(render(topology, adaptRemedy(topology, remedy))).toBe(expected);
 });
 
+const encrypt = (topology: Topology, identityFile: string | null = null): Topology => ({
+  ...topology,
+  backup: { ...topology.backup, recipients: ["age1recipient"], identityFile },
+});
+
+it.each([
+  "restore latest",
+  "restore 20260131-120003-redis-slave-1 --store /backups --db 0",
+  "restore --to-time 2026-01-31T12:00:03Z --before-flush",
+  "backup verify --all",
+  "backup verify 20260131-120003-redis-slave-1",
+  "backup download latest --out dump.rdb",
+  "test-restore",
+])("adds --identity to `%s` once, and only if the cluster cannot decrypt its backups", (line) => {
+  const remedy = vedette`${line.split(" ")}`;
+  for (const topology of [encrypt(LOCAL), encrypt(HELM)])
+    expect(render(topology, adaptRemedy(topology, remedy))).toBe(`vedette ${line} --identity FILE`);
+  for (const topology of [LOCAL, encrypt(LOCAL, "/backup.key")])
+    expect(render(topology, remedy)).toBe(`vedette ${line}`);
+});
+
+it.each(
+  [
+    vedette`restore`,
+    vedette`restore --commit --force`,
+    vedette`restore --rollback --node redis-master`,
+    vedette`restore --resume`,
+    vedette`restore dump.rdb`,
+    vedette`restore 20260131-120003-copy-redis-master --keys ${"*"}`,
+    vedette`restore COPY --keys ${"*"}`,
+    vedette`backup archive`,
+    vedette`backup list`,
+  ].map((remedy) => [toSuggestedAction(remedy).action, remedy] as const),
+)("adds no --identity to `%s`, which decrypts nothing", (line, remedy) => {
+  expect(render(encrypt(LOCAL), remedy)).toBe(line);
+});
+
 it("selects the namespace of the pod for a Helm release", () => {
   const inPod = { ...HELM, kubernetes: { ...HELM.kubernetes, namespace: "data" } };
   expect(render(inPod, vedette`restart --all-at-once`)).toBe(`kubectl delete ${PODS} --namespace data`);

@@ -15,6 +15,7 @@ import {
 import { HOST_ONLY_KEYS } from "../config/rules/kubernetes-rules.ts";
 import type { RuntimeKind, Topology } from "../config/topology.ts";
 import { formatLabelSelector } from "../render/kubernetes/object-helpers.ts";
+import { addIdentityOption } from "./identity-advice.ts";
 import { addKubernetesScope } from "./kubernetes-scope.ts";
 
 /** Returns the replacement of a part, or null to keep it. */
@@ -44,11 +45,14 @@ export function adaptRemedy(topology: Topology, advice: Advice, suggestsInit = t
   return joinAdvice([
     ...remedy.map(adaptPart),
     initHint ? advise`; ${vedette`init`} creates vedette.yaml` : "",
-  ]).map((part) =>
-    typeof part !== "string" && part.type === "shell"
-      ? { ...part, line: addKubernetesScope(topology, part.line) }
-      : part,
-  );
+  ]).map((part) => addRequiredOptions(topology, part));
+}
+
+/** Adds the options without which a command would fail for this cluster, or act on another one. */
+function addRequiredOptions(topology: Topology, part: RemedyPart): RemedyPart {
+  if (typeof part === "string") return part;
+  if (part.type === "shell") return { ...part, line: addKubernetesScope(topology, part.line) };
+  return part.type === "command" ? addIdentityOption(topology, part) : part;
 }
 
 /** Adapts the actions of findings or checklist items. Only the first that needs a missing file says how to create it. */

@@ -1,16 +1,12 @@
 import { isFutureTimestamp } from "../base/future-timestamp.ts";
 import { advise, vedette, type Remedy } from "../base/remedy.ts";
 import { getBackupStoreLocation, type Topology } from "../config/topology.ts";
+import { lacksPrivateKey } from "./identity-advice.ts";
 import type { RestoreTestStatus } from "./maintenance-status.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 /** How long a passed restore test counts (ms). A monthly schedule must be enough. */
 const MAX_RESTORE_TEST_AGE_MS = 35 * 86_400_000;
-
-/** Returns true if the cluster encrypts its backups, and cannot decrypt them by itself. */
-export function lacksPrivateKey({ backup }: Topology): boolean {
-  return backup.recipients.length > 0 && backup.identityFile === null;
-}
 
 /** Says how and where to run a restore test whose result the cluster records. */
 export function adviseRestoreTest(topology: Topology): Remedy {

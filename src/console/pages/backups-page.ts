@@ -52,8 +52,8 @@ export function renderBackupsPage(input: PageInput): Html {
       html`${renderListingTime(latest)}
       ${renderLoaded("the list of backups", latest, (value) => renderRecoveryWindow(input, value))}`,
     )}
-    ${list === null || list.count === 0 ? null : renderCard("backups", pluralize(list.count, "backup"), renderBackupTable(list))}
-    ${list === null || list.recoveryWindows.length === 0 ? null : renderCard("archive", pluralize(list.recoveryWindows.length, "archive range"), renderArchiveTable(list))}
+    ${list === null || list.count === 0 ? null : renderCard("backups", pluralize(list.count, "backup"), renderBackupTable(topology, list))}
+    ${list === null || list.recoveryWindows.length === 0 ? null : renderCard("archive", pluralize(list.recoveryWindows.length, "archive range"), renderArchiveTable(topology, list))}
     ${renderCard("safety-copies", "Safety copies", renderLoaded("the safety copies", view.getSafetyCopies(), renderSafetyCopies))}
     ${activity.length === 0 ? null : renderCard("activity", "Recent activity", renderEventList(topology, activity, MAX_ACTIVITY_ROWS, "/events?range=31d"))}`;
 }
@@ -96,7 +96,7 @@ function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): 
   ${renderBackupNotes(topology, list)}`;
 }
 
-function renderBackupTable({ backups }: BackupList): Html {
+function renderBackupTable(topology: Topology, { backups }: BackupList): Html {
   const header = renderHeaderRow(
     "ID",
     "Verification",
@@ -123,11 +123,11 @@ function renderBackupTable({ backups }: BackupList): Html {
   return html`${renderDataTable("Backups", header, rows)}
     <p class="soft">
       ${backups.length > rows.length ? html`${renderRemedy(vedette`backup list`)} also shows the older backups.` : null}
-      To restore a backup, run ${renderRemedy(vedette`restore ID`)}.
+      To restore a backup, run ${renderRemedy(adaptRemedy(topology, vedette`restore ID`))}.
     </p>`;
 }
 
-function renderArchiveTable({ recoveryWindows }: BackupList): Html {
+function renderArchiveTable(topology: Topology, { recoveryWindows }: BackupList): Html {
   const rows = recoveryWindows.map(({ from, until, name }) =>
     renderTableRow(
       formatDateAndSecond(from),
@@ -138,7 +138,8 @@ function renderArchiveTable({ recoveryWindows }: BackupList): Html {
   );
   return html`${renderDataTable("Table of archive ranges", renderHeaderRow("From", "Until", "Length", "Cluster"), rows)}
     <p class="soft">
-      To restore a time in one of these ranges, run ${renderRemedy(vedette`restore --to-time TIME`)}.
+      To restore a time in one of these ranges, run
+      ${renderRemedy(adaptRemedy(topology, vedette`restore --to-time TIME`))}.
     </p>`;
 }
 
@@ -161,7 +162,7 @@ function renderSafetyCopies({ copies, unknown }: SafetyCopyCatalog): Html {
   return html`${renderDataTable("Table of safety copies", header, rows)} ${notes}
     <p class="soft">
       To compare a safety copy with the cluster, run
-      ${renderRemedy(vedette`restore ID --keys ${"*"} --dry-run`)}.
+      ${renderRemedy(vedette`restore COPY --keys ${"*"} --dry-run`)}.
     </p>`;
 }
 

@@ -6,7 +6,7 @@ import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import type { UnreadableManifest } from "./catalog/read-manifests.ts";
 import type { ForeignBackupGroup } from "./catalog/backup-ownership.ts";
 import type { BackupKeepReasons } from "./catalog/retention-policy.ts";
-import { sumKeyCounts, type BackupManifest, type BackupVerification } from "./backup-manifest.ts";
+import { sumKeyCounts, type BackupManifest } from "./backup-manifest.ts";
 import { formatBytes, pluralize } from "../../base/units.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
@@ -24,7 +24,7 @@ export function renderBackupResult(manifest: BackupManifest, location: string, c
     colors.bold(`${location}/${file}`),
     `  ${formatTotalKeys(expected.keys)}, ${formatBytes(bytes)}${uncompressedSize}, in ${prettyMs(durationsMs.total)}`,
     `  from ${source.node} (${source.role}) at offset ${expected.offset ?? "unknown"}, epoch ${epoch ?? "-"}; manifest ${id}.json`,
-    `  ${formatVerification(manifest.verified, colors)}`,
+    `  ${formatVerification(manifest, colors)}`,
     ...(source.isIsolated ? [`  ${colors.yellow(describeIsolatedSource(manifest))}`] : []),
     "",
   ].join("\n");
@@ -36,9 +36,9 @@ export function describeIsolatedSource({ id, source }: BackupManifest): string {
 }
 
 /** Describes a backup's verification result in one sentence. */
-function formatVerification(verified: BackupVerification | null, colors: Colors): string {
+function formatVerification({ id, verified }: BackupManifest, colors: Colors): string {
   if (verified === null)
-    return colors.yellow(`not verified yet; run ${formatAdvice(vedette`backup verify`)}`);
+    return colors.yellow(`not verified yet; run ${formatAdvice(vedette`backup verify ${id}`)}`);
   if (!verified.ok) return colors.red(`VERIFICATION FAILED: ${verified.problems.join("; ")}`);
   const digest = verified.digest === null ? "" : ", full digest stored";
   return colors.green(
@@ -140,7 +140,7 @@ export function renderBackupManifest(
     ["keys", keys.join(", ") || "none"],
     ["memory", `${formatBytes(manifest.memoryBytes)} used on the source node`],
     ["sha256", sha256],
-    ["state", formatVerification(manifest.verified, colors)],
+    ["state", formatVerification(manifest, colors)],
   ];
   return [colors.bold(id), ...rows.map(([name, value]) => `  ${name.padEnd(7)} ${value}`), ""].join("\n");
 }

@@ -1,6 +1,7 @@
 import { text } from "node:stream/consumers";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
+import { SAFETY_COPY_ID_PATTERN } from "../../cluster/safety-copy-id.ts";
 import { assessSafetyCopy, type AssessedSafetyCopy } from "../../cluster/safety-copy.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
@@ -23,11 +24,9 @@ export interface SafetyCopyCatalog {
   isRestorePending?: boolean;
 }
 
-const ID_PATTERN = /^\d{8}-\d{6}-copy-([^/]+)$/;
-
 /** Returns true if an ID names a safety copy, such as `20250102-030405-copy-redis-master`, rather than a backup. */
 export function isSafetyCopyId(id: string): boolean {
-  return ID_PATTERN.test(id);
+  return SAFETY_COPY_ID_PATTERN.test(id);
 }
 
 /** Lists the safety copies of all data nodes. */
@@ -49,7 +48,7 @@ export async function readSafetyCopyCatalog(ctx: Context): Promise<SafetyCopyCat
 
 /** Returns the safety copy with this ID. Throws if it does not exist, or if its node's files cannot be read. */
 export async function findSafetyCopy(ctx: Context, id: string, action: string): Promise<CatalogedCopy> {
-  const node = ID_PATTERN.exec(id)?.[1] ?? "";
+  const node = SAFETY_COPY_ID_PATTERN.exec(id)?.[1] ?? "";
   const copies = ctx.topology.redis.nodes.some((each) => each.id === node)
     ? await readNodeCopies(ctx, node).catch((cause: unknown) => {
         throw new VedetteError(`${action}: reading the safety copies of ${node}`, {

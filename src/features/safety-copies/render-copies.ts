@@ -50,7 +50,7 @@ export function renderSafetyCopiesSection(
       ? []
       : [
           renderSafetyCopyTable(copies, now, colors),
-          `Run ${formatAdvice(vedette`restore ID --keys ${"*"} --dry-run`)} to compare a safety copy with the cluster.`,
+          `Run ${formatAdvice(vedette`restore COPY --keys ${"*"} --dry-run`)} to compare a safety copy with the cluster.`,
         ]),
     ...(isRestorePending
       ? ["Any safety copies from before the pending restore return after its commit or rollback."]

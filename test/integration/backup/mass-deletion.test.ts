@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it, onTestFinished } from "vitest";
 import { listOpenIncidents, toIncidentJson } from "../../../src/cluster/incident.ts";
 import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
@@ -65,7 +66,11 @@ async function createCluster(backup: object, options: { supervisor: boolean }) {
     followAdvice: async () => {
       const [advice = ""] = (await readAdvice()).split(" to copy the missing keys back");
       for (const command of advice.replace(/^run /, "").split(", and then ")) {
-        const args = command.replaceAll("'", "").split(" ").slice(1);
+        const args = command
+          .replaceAll("'", "")
+          .split(" ")
+          .slice(1)
+          .map((arg) => (arg === "FILE" ? join(cluster.dir, "backup.key") : arg));
         await run(...args, ...(args[0] === "restore" ? ["--yes"] : []));
       }
     },
@@ -95,6 +100,20 @@ it("reports each flush with advice that restores all its keys, with or without a
   await flushAndRestore(1, 50);
   await waitForCount();
   expect(await stage.listOpen()).toHaveLength(1);
+});
+
+it("advises --identity if the archive is encrypted and the cluster has no private key", async () => {
+  const identity = await generateIdentity();
+  const backup = { pointInTime: true, recipients: [await identityToRecipient(identity)] };
+  const stage = await createCluster(backup, { supervisor: true });
+  writeFileSync(join(stage.cluster.dir, "backup.key"), identity, { mode: 0o600 });
+  await stage.write("a", 200);
+  await stage.backUp();
+  await stage.waitForCount();
+  await stage.flush();
+  await stage.waitForIncidents(1);
+  await stage.followAdvice();
+  expect(await stage.countKeys()).toBe(200);
 });
 
 it.each(["the restarted supervisor", "the next backup"])(

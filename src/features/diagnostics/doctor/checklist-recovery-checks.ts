@@ -1,10 +1,6 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../../base/remedy.ts";
-import {
-  adviseRestoreTest,
-  getLastRestoreTest,
-  hasPassedRecently,
-  lacksPrivateKey,
-} from "../../../cluster/restore-test.ts";
+import { lacksPrivateKey } from "../../../cluster/identity-advice.ts";
+import { adviseRestoreTest, getLastRestoreTest, hasPassedRecently } from "../../../cluster/restore-test.ts";
 import { isRemoteUrl } from "../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { getBackupStoreLocation, type RuntimeKind, type Topology } from "../../../config/topology.ts";
