@@ -168,7 +168,7 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
 
   it("prints the changed settings, and refuses to store or replace the S3 credentials without confirmation", async () => {
     restoreFileAfterTest();
-    // The bucket need not exist, because `up` tests only credentials that replace others.
+    // The bucket need not exist, because `up` only warns if it cannot test the first credentials.
     cluster.configure('backup: { s3: { url: "s3://backups", endpoint: "http://127.0.0.1:1" } }');
     vi.stubEnv("AWS_ACCESS_KEY_ID", "first");
     vi.stubEnv("AWS_SECRET_ACCESS_KEY", "secret");

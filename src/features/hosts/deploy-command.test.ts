@@ -30,13 +30,16 @@ afterEach(() => vi.unstubAllEnvs());
 afterAll(() => bucket.close().closeAllConnections());
 
 /** Confirms a deployment of `environment` without a terminal, and returns the answer and the output. */
-async function confirmDeployment(environment: string, options: CliOptions) {
-  const endpoint = `http://127.0.0.1:${(bucket.address() as AddressInfo).port}`;
-  const yaml = `backup: { s3: { url: s3://backups, endpoint: "${endpoint}" } }`;
+async function confirmDeployment(
+  environment: string,
+  options: CliOptions,
+  { isFirst = false, backup = "", port = (bucket.address() as AddressInfo).port } = {},
+) {
+  const yaml = `backup: { s3: { url: s3://backups, endpoint: "http://127.0.0.1:${port}" }, ${backup} }`;
   const deployment = { ...createTestDeployment(yaml), environment };
   const { topology } = deployment;
-  const facts = { ...createHostFacts(), contents: { environment: "current" } };
-  const hosts = ["a", "b", "c"].map((name) => ({ name, facts, deployed: topology }));
+  const facts = { ...createHostFacts(), contents: isFirst ? {} : { environment: "current" } };
+  const hosts = ["a", "b", "c"].map((name) => ({ name, facts, deployed: isFirst ? null : topology }));
   const lines: string[] = [];
   const io = { log: (line: string) => void lines.push(line), interactive: false };
   const isConfirmed = await confirmS3Credentials(
@@ -76,8 +79,54 @@ it("does not advise --yes without a terminal if the new credentials failed their
   expect([code, next]).toEqual(["REFUSED", expect.stringContaining("unset AWS_ACCESS_KEY_ID")]);
 });
 
+const SCHEDULE = 'schedule: "0 2 * * *"';
+
+it.each([
+  ["unrelated", SCHEDULE, "the credentials were rejected"],
+  ["unrelated", "", "the credentials were rejected"],
+  ["reader", SCHEDULE, "AccessDenied"],
+  ["reader", "pointInTime: true", "AccessDenied"],
+])("refuses the first deployment with the key %s and the settings {%s}", async (key, backup, reason) => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", key);
+  const { code, message, next } = await expectVedetteError(
+    confirmDeployment("other", { yes: true }, { isFirst: true, backup }),
+  );
+  expect([code, message]).toEqual(["REFUSED", expect.stringContaining(reason)]);
+  expect(next).toContain("IAM role");
+});
+
+it.each([
+  ["a key that can write", "writer", SCHEDULE, {}],
+  ["a read-only key for a rehearsal", "reader", "", {}],
+  ["a read-only key for a recovery", "reader", SCHEDULE, { credentialsFrom: "shop-1a2b3c4d" }],
+])("accepts %s in the first deployment", async (_, key, backup, options) => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", key);
+  expect(await confirmDeployment("other", { ...options, yes: true }, { isFirst: true, backup })).toEqual({
+    isConfirmed: true,
+    output: expect.not.stringContaining("test"),
+  });
+});
+
+it("deploys untested credentials with a warning only if they replace none", async () => {
+  const closed = createServer();
+  await new Promise<void>((resolve) => closed.listen(0, "127.0.0.1", resolve));
+  const { port } = closed.address() as AddressInfo;
+  await new Promise((resolve) => closed.close(resolve));
+  expect(await confirmDeployment("other", { yes: true }, { isFirst: true, backup: SCHEDULE, port })).toEqual({
+    isConfirmed: true,
+    output: expect.stringMatching(/cannot test .* is not responding.*`vedette backup`/),
+  });
+  await expect(confirmDeployment("other", { yes: true }, { port })).rejects.toThrow("is not responding");
+});
+
 it("names the failed test in its question, because only the hosts may have access to the bucket", () => {
-  expect(createS3CredentialsQuestion(S3_WARNING, "the credentials were rejected")?.text).toContain(
+  const problem = {
+    reason: "the credentials were rejected",
+    isReplacing: true,
+    needsWrite: true,
+    isUntested: false,
+  };
+  expect(createS3CredentialsQuestion(S3_WARNING, problem)?.text).toContain(
     "failed their test: the credentials were rejected",
   );
 });

@@ -29,7 +29,13 @@ import {
   removeLeftovers,
   validateOnHost,
 } from "./provision.ts";
-import { createS3CredentialsRefusal, findNewS3CredentialsProblem } from "./s3-credentials-check.ts";
+import {
+  createS3CredentialsRefusal,
+  describeS3CredentialsProblem,
+  findNewS3CredentialsProblem,
+  isBlockingS3Problem,
+  type S3CredentialsProblem,
+} from "./s3-credentials-check.ts";
 import { getS3CredentialsWarning } from "./setting-changes.ts";
 import type { SshSession } from "./ssh-session.ts";
 import { filterCurrentState } from "./state-summary.ts";
@@ -286,18 +292,20 @@ export async function confirmS3Credentials(
   { deployment, hosts }: Preflight,
 ): Promise<boolean> {
   const warning = getS3CredentialsWarning(deployment, hosts);
-  const problem = await findNewS3CredentialsProblem({ deployment, hosts }, process.env);
-  if (problem !== null && (options.yes === true || !io.interactive))
+  const isRecovery = options.credentialsFrom !== undefined;
+  const problem = await findNewS3CredentialsProblem({ deployment, hosts }, process.env, isRecovery);
+  if (problem !== null && isBlockingS3Problem(problem) && (options.yes === true || !io.interactive))
     throw createS3CredentialsRefusal(problem);
   const question = createS3CredentialsQuestion(warning, problem);
   if (question === null) return true;
   if (options.yes === true && options.json !== true) io.log(`warning: ${warning}`);
+  if (options.yes === true && problem !== null) io.log(`warning: ${describeS3CredentialsProblem(problem)}`);
   return confirmAction(io, options.yes === true, question, topology.name);
 }
 
 /** Returns the question about new S3 credentials and their failed test, or null if there is neither. */
-export function createS3CredentialsQuestion(warning: string | null, problem: string | null) {
-  const costs = [warning, problem && `the new credentials failed their test: ${problem}`];
+export function createS3CredentialsQuestion(warning: string | null, problem: S3CredentialsProblem | null) {
+  const costs = [warning, problem && describeS3CredentialsProblem(problem)];
   return createImpactConfirmationPrompt(
     costs.filter((cost) => cost !== null),
     "Continue?",

@@ -1,25 +1,43 @@
 import { createRefusalError, describeError, type VedetteError } from "../../base/errors.ts";
-import { advise, shell } from "../../base/remedy.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, listAdvice, setting, shell, vedette } from "../../base/remedy.ts";
 import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
 import { openS3Store } from "../backup/store/open-store.ts";
+import { isS3Rejection } from "../backup/store/s3/s3-errors.ts";
 import type { Preflight } from "./preflight.ts";
 
+/** Why new S3 credentials did not pass their test. */
+export interface S3CredentialsProblem {
+  reason: string;
+  /** True if they would replace those of hosts that already use S3. */
+  isReplacing: boolean;
+  /** True if the test included write access. */
+  needsWrite: boolean;
+  /** True if the bucket gave no verdict, for example because this workstation cannot reach it. */
+  isUntested: boolean;
+}
+
 /**
- * Tests from this workstation whether the S3 credentials in `env` can list and write the bucket, if they would replace
- * those of hosts that already use S3. Creates no object.
+ * Tests from this workstation the S3 credentials in `env`, if no host has them yet. Creates no object.
  *
- * @returns why the test failed, or null if it passed or was not needed
+ * They must list and write the bucket. Listing is enough for a cluster's first credentials if it recovers another
+ * cluster or writes nothing by itself, as in a rehearsal.
+ *
+ * @returns null if the test passed or was not needed
  */
 export async function findNewS3CredentialsProblem(
   { deployment: { topology, environment }, hosts }: Pick<Preflight, "deployment" | "hosts">,
   env: NodeJS.ProcessEnv,
-): Promise<string | null> {
-  const { s3 } = topology.backup;
+  isRecovery: boolean,
+): Promise<S3CredentialsProblem | null> {
+  const { s3, schedule, pointInTime } = topology.backup;
   const isNew = hosts.every(({ facts }) => facts.contents[ENVIRONMENT_FILE] !== environment);
-  const isReplacing = hosts.some(({ deployed }) => deployed?.backup.s3 != null);
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
-  if (s3 === null || !accessKeyId || !isNew || !isReplacing) return null;
-  if (!secretAccessKey) return "AWS_SECRET_ACCESS_KEY is not set";
+  if (s3 === null || !accessKeyId || !isNew) return null;
+  const isReplacing = hosts.some(({ deployed }) => deployed?.backup.s3 != null);
+  const needsWrite = isReplacing || (!isRecovery && (schedule !== null || pointInTime));
+  if (!secretAccessKey)
+    return { reason: "AWS_SECRET_ACCESS_KEY is not set", isReplacing, needsWrite, isUntested: false };
   // The hosts get only these variables, so this workstation's AWS profile must not take part.
   const settings = {
     ...s3,
@@ -27,19 +45,48 @@ export async function findNewS3CredentialsProblem(
     endpoint: s3.endpoint ?? (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || null),
   };
   try {
-    await (
-      await openS3Store(settings, { credentials: { accessKeyId, secretAccessKey } })
-    ).prepare(topology.name);
+    const store = await openS3Store(settings, { credentials: { accessKeyId, secretAccessKey } });
+    // The prefix keeps the listing of a large store to one request.
+    await (needsWrite ? store.prepare(topology.name) : store.list("credentials-"));
     return null;
   } catch (error) {
-    return describeError(error);
+    return { reason: describeError(error), isReplacing, needsWrite, isUntested: !isS3Rejection(error) };
   }
 }
 
-/** Returns the refusal to deploy credentials that failed their test. */
-export function createS3CredentialsRefusal(problem: string): VedetteError {
+/** Returns true if a problem needs an answer in a terminal. Untested credentials that replace none cannot stop working backups. */
+export function isBlockingS3Problem({ isReplacing, isUntested }: S3CredentialsProblem): boolean {
+  return isReplacing || !isUntested;
+}
+
+/** Describes a problem for a warning or a confirmation prompt. */
+export function describeS3CredentialsProblem({
+  reason,
+  needsWrite,
+  isUntested,
+}: S3CredentialsProblem): string {
+  if (!isUntested) return `the new credentials failed their test: ${reason}`;
+  const test = needsWrite ? vedette`backup` : vedette`backup list`;
+  return `this workstation cannot test the new credentials: ${reason}; run ${formatAdvice(test)} afterward to test them on the hosts`;
+}
+
+/** Returns the refusal to deploy credentials that did not pass their test. */
+export function createS3CredentialsRefusal({
+  reason,
+  isReplacing,
+  needsWrite,
+}: S3CredentialsProblem): VedetteError {
+  const unset = shell`unset AWS_ACCESS_KEY_ID`;
+  const override = "if only the hosts have access to it, run the command in a terminal without --yes";
+  if (isReplacing)
+    return createRefusalError(
+      `replacing the hosts' S3 credentials with the AWS_* variables of this shell: ${reason}`,
+      advise`run ${unset} to keep the hosts' credentials, or set credentials that can write to the bucket; ${override}`,
+    );
+  const writers = listAdvice([setting("backup.schedule"), setting("backup.pointInTime")]);
+  const rehearsal = needsWrite ? advise`; for a rehearsal with read-only credentials, remove ${writers}` : "";
   return createRefusalError(
-    `replacing the hosts' S3 credentials with the AWS_* variables of this shell: ${problem}`,
-    advise`run ${shell`unset AWS_ACCESS_KEY_ID`} to keep the hosts' credentials, or set credentials that can write to the bucket; if only the hosts have access to it, run the command in a terminal without --yes`,
+    `storing the AWS_* variables of this shell on the hosts: ${reason}`,
+    advise`run ${unset} to use the hosts' IAM role, or set credentials that can ${needsWrite ? "write to" : "read"} the bucket; ${override}${rehearsal}`,
   );
 }

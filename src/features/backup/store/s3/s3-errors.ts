@@ -1,5 +1,5 @@
 import { NotCreatedByVedetteError } from "../../../../base/bounded-text.ts";
-import { getErrorCode, toSingleLine, VedetteError } from "../../../../base/errors.ts";
+import { getErrorCode, listErrorChain, toSingleLine, VedetteError } from "../../../../base/errors.ts";
 import { advise, setting, type Advice } from "../../../../base/remedy.ts";
 import type { S3Settings } from "../../../../config/s3-url.ts";
 import { StoreAccessError } from "../backup-store.ts";
@@ -64,6 +64,16 @@ export function createS3Error(action: string, settings: S3Settings, error: unkno
 function isRefusal({ name, status }: S3ErrorDetails): boolean {
   const storeWide = [GENERIC_ERRORS, BAD_CREDENTIAL_ERRORS, WRONG_REGION_ERRORS, STORE_WIDE_ERRORS];
   return [400, 403, 405, 409].includes(status ?? 0) && !storeWide.some((pattern) => pattern.test(name));
+}
+
+/**
+ * Returns true if an error or one of its causes is the server's verdict on the credentials, their permissions or the
+ * bucket. A network failure, an overload and a server error are not.
+ */
+export function isS3Rejection(error: unknown): boolean {
+  return listErrorChain(error).some((each) =>
+    [301, 400, 401, 403, 404].includes(getErrorDetails(each).status ?? 0),
+  );
 }
 
 /** Returns true if a reply to GET says that the object does not exist. A bare 404 may come from a proxy. */
