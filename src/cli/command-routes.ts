@@ -46,6 +46,9 @@ export const IN_CLUSTER_WITHOUT_STATE: CommandRouting = {
   kubernetes: { kind: "cluster", load: async () => (await loadPodCommands()).forwardToAnyPod },
 };
 
+/** For such a command that says whether the cluster is healthy. */
+export const REPORTS_HEALTH: CommandRouting = { ...IN_CLUSTER_WITHOUT_STATE, reportsHealth: true };
+
 /** For a command whose `--store` names a backup store. */
 export const IN_CLUSTER_WITH_BACKUPS: CommandRouting = {
   hosts: { kind: "cluster", load: async () => (await loadHostsCommands()).forwardBackupCommandToHost },

@@ -319,8 +319,8 @@ describe("the remedy of an error", () => {
   });
 
   it("says how to create the file if it does not exist", async () => {
-    await runCli(["sentinel-status"], io);
-    expect(stderr).toBe(
+    await runCli(["sentinel-status", "--runtime", "local"], io);
+    expect(stderr).toContain(
       "vedette: failed\n  set profile: store in vedette.yaml, then run `vedette up`; `vedette init` creates vedette.yaml\n",
     );
   });
@@ -357,9 +357,9 @@ describe("the remedy of an error", () => {
   });
 
   it("adds no note to the help or to output without such advice", async () => {
-    stubCommand("status");
+    stubCommand("version");
     await runCli(["init", "--help"], io);
-    await runCli(["status"], io);
+    await runCli(["version"], io);
     expect(stderr).toBe("");
   });
 });

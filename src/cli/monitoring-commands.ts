@@ -1,5 +1,5 @@
 import { CONSOLE_JOB_FLAGS, DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
-import { CONSOLE_ROUTES, IN_CLUSTER, IN_CLUSTER_WITHOUT_STATE } from "./command-routes.ts";
+import { CONSOLE_ROUTES, IN_CLUSTER, IN_CLUSTER_WITHOUT_STATE, REPORTS_HEALTH } from "./command-routes.ts";
 
 /** The commands that inspect the cluster: status, diagnostics, alerts and logs. */
 export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
@@ -8,7 +8,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     summary: "show the state of the cluster, with problems and suggested fixes",
     common: true,
     options: [["-w, --watch [seconds]", "refresh every second, or at the given interval"], JSON_OPTION],
-    runs: IN_CLUSTER_WITHOUT_STATE,
+    runs: REPORTS_HEALTH,
     load: async () => (await import("../features/diagnostics/status/status-command.ts")).runStatusCommand,
   },
   {
@@ -30,7 +30,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ["--wait <duration>", "wait up to this long for the checks to pass, such as 60s"],
       JSON_OPTION,
     ],
-    runs: IN_CLUSTER_WITHOUT_STATE,
+    runs: REPORTS_HEALTH,
     load: async () => (await import("../features/diagnostics/status/health-command.ts")).runHealthCommand,
   },
   {
@@ -92,7 +92,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     usage: "sentinel-status",
     summary: "show each Sentinel's view of the cluster",
     options: [JSON_OPTION],
-    runs: IN_CLUSTER_WITHOUT_STATE,
+    runs: REPORTS_HEALTH,
     load: async () =>
       (await import("../features/diagnostics/status/status-command.ts")).runSentinelStatusCommand,
   },

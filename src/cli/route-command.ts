@@ -54,6 +54,8 @@ export async function runRoutedCommand(
   (await import("../terminal/advice-cluster.ts")).selectAdviceCluster(topology);
   const routeName = ROUTE_NAMES[topology.runtime];
   if (routeName === null) {
+    if (topology.file === null)
+      (await import("./missing-config.ts")).reportMissingConfig(spec, invocation, topology);
     // The state directory records the runtime. The follow-up of `restore --into` concerns its target.
     selectClusterInSuggestions(options.into ?? options.file);
     return runHere();

@@ -83,6 +83,14 @@ export function loadUntrustedTopology(
   return requireValidTopology(readTopologyFiles(file, cwd, runtime).checked);
 }
 
+/** Returns the configuration file of the nearest parent directory of `dir` that has one, or null. Does not read it. */
+export function findConfigFileAbove(dir: string): string | null {
+  const parent = path.dirname(dir);
+  if (parent === dir) return null;
+  const files = [DEFAULT_FILE, ALTERNATIVE_FILE].map((name) => path.join(parent, name));
+  return files.find((file) => existsSync(file)) ?? findConfigFileAbove(parent);
+}
+
 /**
  * Returns whether this process runs in the pod of the supervisor or the role labeler. File owners are not checked
  * there, so the variable is not enough.

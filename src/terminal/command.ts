@@ -72,6 +72,8 @@ export interface CommandRouting extends Record<RemoteRuntimeKind, CommandRoute> 
    * route may reach the cluster.
    */
   keepsRoot?: true;
+  /** The command says whether the cluster is healthy, so it fails if it finds none (see `reportMissingConfig`). */
+  reportsHealth?: true;
 }
 
 type CommandGroup =
