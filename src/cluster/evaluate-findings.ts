@@ -64,7 +64,10 @@ export function evaluateFindings(topology: Topology, snapshot: Snapshot): Findin
   const findings = damaged.length === 0 ? checked : [...damaged, ...checked].sort(compareBySeriousness);
   return adaptActions(
     topology,
-    snapshot.unappliedChanges == null ? findings : findings.map(adviseAroundEdit),
+    // With changed defaults there is no edit to undo, and `up` itself names the missing lines.
+    snapshot.unappliedChanges == null || snapshot.changedDefaultsAdvice != null
+      ? findings
+      : findings.map(adviseAroundEdit),
   );
 }
 

@@ -218,6 +218,8 @@ export interface RecordedOperationsAndIncidents {
    * of the snapshot is valid.
    */
   unappliedChanges?: string | null;
+  /** Set if the configuration file leaves a changed default open. It replaces the advice for either kind of drift. */
+  changedDefaultsAdvice?: Advice | null;
   /** The fields that come from these records are unknown, although they are null. */
   damagedRecords?: DamagedRecord[];
   /** Null or absent if there is no uncommitted restore. */

@@ -1,5 +1,5 @@
 import { tryOrNull, UsageError } from "../base/errors.ts";
-import { advise, APPLY_CONFIG, CONFIG_FILE } from "../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, listAdvice, vedette, type Remedy } from "../base/remedy.ts";
 import type { Topology } from "./topology.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
 import { addMissingConfigKeys } from "./edit-config.ts";
@@ -28,7 +28,7 @@ interface ChangedDefault {
  * @throws {UsageError} with both lines for each setting
  */
 export function assertChangedDefaultsChosen(topology: Topology, deployedVersion: number): void {
-  const changes = deployedVersion < DEFAULTS_VERSION ? listChangedDefaults(topology) : [];
+  const changes = listChangedDefaults(topology, deployedVersion);
   if (changes.length === 0) return;
   const lines = [
     `applying vedette.yaml to ${topology.name}: the defaults have changed since this cluster was started`,
@@ -42,6 +42,16 @@ export function assertChangedDefaultsChosen(topology: Topology, deployedVersion:
   throw new UsageError(lines.join("\n  "), {
     next: advise`add one line of each pair to ${CONFIG_FILE}${topology.file === null ? ", which you must create" : ""}, then run ${APPLY_CONFIG}`,
   });
+}
+
+/**
+ * Returns a short form of the advice of `assertChangedDefaultsChosen`, or null if the file leaves no changed default
+ * open. It replaces any advice to restart, because a restart is refused until then.
+ */
+export function adviseOnChangedDefaults(topology: Topology, deployedVersion: number): Remedy | null {
+  const lines = listChangedDefaults(topology, deployedVersion).map(({ keep }) => `"${keep}"`);
+  if (lines.length === 0) return null;
+  return advise`the defaults have changed since this cluster was started; to keep the previous behavior, add ${listAdvice(lines)} to ${CONFIG_FILE}, then run ${APPLY_CONFIG}; ${vedette`up --dry-run`} also shows how to accept the new defaults`;
 }
 
 /**
@@ -66,7 +76,8 @@ function hasDirective({ redis }: Topology, prefix: string, from: SettingOrigin["
   );
 }
 
-function listChangedDefaults(topology: Topology): ChangedDefault[] {
+function listChangedDefaults(topology: Topology, deployedVersion: number): ChangedDefault[] {
+  if (deployedVersion >= DEFAULTS_VERSION) return [];
   const { security, usesDefault } = topology;
   const changes: (ChangedDefault | false)[] = [
     usesDefault.auth && {

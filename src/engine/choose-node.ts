@@ -33,7 +33,7 @@ export function selectConnectionTarget(
 ): ConnectionTarget {
   if (snapshot.addressMismatch != null)
     throw new VedetteError(`connecting to ${snapshot.cluster}: ${snapshot.addressMismatch}`, {
-      next: APPLY_BY_RESTART_ADVICE,
+      next: snapshot.changedDefaultsAdvice ?? APPLY_BY_RESTART_ADVICE,
     });
   const status = findRequestedNode(snapshot, selector);
   const { node, host, port } = status;

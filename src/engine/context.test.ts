@@ -35,7 +35,7 @@ async function observeWithPids(...pids: (number | null)[]) {
     nodes: { inspect: async () => [createNodeProcess(pids.shift() ?? null)] },
     supervisor: { getStatus: async () => ({ running: false, pid: null, startedAt: null }) },
     store: createMemoryStore(),
-    stateDirectory: { describeAddressDrift: async () => null },
+    stateDirectory: { describeAddressDrift: async () => null, adviseOnChangedDefaults: () => null },
     conflicts: { findPortOwner: async () => ({ description: "another program" }) },
   });
   return (await observeCluster(createContext(topology, runtime, NO_SECRETS))).nodes[0];

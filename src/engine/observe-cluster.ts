@@ -265,6 +265,7 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     addressMismatch:
       ctx.unapplied === undefined ? runtime.stateDirectory.describeAddressDrift() : Promise.resolve(null),
     unappliedChanges: Promise.resolve(ctx.unapplied ?? null),
+    changedDefaultsAdvice: Promise.try(() => runtime.stateDirectory.adviseOnChangedDefaults()),
     restore: readRestoreStatus(ctx),
     rotation: readRotationStatus(ctx),
     passwordSecret: runtime.store.read(PASSWORD_SECRET_CHANGES_RECORD),

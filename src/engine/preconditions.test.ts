@@ -5,7 +5,7 @@ import { assertAccessSettingsUnchanged, assertNoInterruptedRestore } from "./pre
 /** Checks a running node with one pending directive, while a password rotation waits for its commit. */
 function checkDuringRotation(name: string): Promise<void> {
   const runtime = {
-    stateDirectory: { describeAddressDrift: async () => null },
+    stateDirectory: { describeAddressDrift: async () => null, adviseOnChangedDefaults: () => null },
     store: { read: async () => ({ phase: "retire" }) },
     config: { getPendingChanges: async () => [{ name }] },
   };
@@ -22,7 +22,7 @@ it.each([
   ["the ports have changed", /^undo the edit of vedette.yaml, then run `vedette restore --resume`/],
 ])("advises a command that is not refused after an interrupted restore (edit: %s)", async (drift, next) => {
   const runtime = {
-    stateDirectory: { describeAddressDrift: async () => drift },
+    stateDirectory: { describeAddressDrift: async () => drift, adviseOnChangedDefaults: () => null },
     store: { read: async () => ({ source: "dump-1", phase: "stopping" }) },
   };
   const ctx = { runtime, topology: { name: "shop" } } as unknown as Context;

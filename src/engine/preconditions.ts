@@ -193,7 +193,11 @@ export async function assertNoInterruptedRestore({ runtime, topology }: Context)
   if (record === null || isRestoreComplete(record)) return;
   const problem = `starting cluster ${topology.name}: the restore of ${record.source} was interrupted`;
   const drift = await runtime.stateDirectory.describeAddressDrift();
-  if (drift !== null) throw createRefusalError(`${problem}, and ${drift}`, UNDO_FOR_RESTORE_ADVICE);
+  if (drift !== null)
+    throw createRefusalError(
+      `${problem}, and ${drift}`,
+      runtime.stateDirectory.adviseOnChangedDefaults() ?? UNDO_FOR_RESTORE_ADVICE,
+    );
   throw createRefusalError(
     problem,
     advise`run ${vedette`restore --resume`} to continue the restore, or ${vedette`restore --rollback`} to return to the previous data`,
@@ -212,7 +216,9 @@ export async function assertAccessSettingsUnchanged(
   running: readonly NodeId[],
 ): Promise<void> {
   const refuse = (reason: string) =>
-    new UsageError(`${activity}: ${reason}; nothing was changed`, { next: APPLY_BY_RESTART_ADVICE });
+    new UsageError(`${activity}: ${reason}; nothing was changed`, {
+      next: runtime.stateDirectory.adviseOnChangedDefaults() ?? APPLY_BY_RESTART_ADVICE,
+    });
   const drift = await runtime.stateDirectory.describeAddressDrift();
   if (drift !== null) throw refuse(drift);
   const isRotating = (await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null;

@@ -1,3 +1,4 @@
+import type { Remedy } from "../base/remedy.ts";
 import type { AppliedDurability } from "../cluster/durability-change.ts";
 import type { OperationKind, SupervisorStatus } from "../cluster/snapshot.ts";
 import type { PasswordSecretChanges } from "../cluster/maintenance-status.ts";
@@ -164,6 +165,8 @@ export interface StateDirectoryBinding {
    * topology. Returns null if they match or no node is running.
    */
   describeAddressDrift(): Promise<string | null>;
+  /** Returns the result of `adviseOnChangedDefaults` for `vedette.yaml`, which takes precedence over other advice on a drift. */
+  adviseOnChangedDefaults(): Remedy | null;
   /** Returns the origin that identifies this cluster's backups, or null if the cluster was never started. */
   getOrigin(): Promise<OwnBackupOrigin | null>;
   /**

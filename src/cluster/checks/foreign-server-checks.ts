@@ -71,12 +71,12 @@ function isListedAsReplica(
  * meaningful then, because queries reach the wrong node or are rejected.
  */
 export function checkAddressMismatch({
-  snapshot: { addressMismatch },
+  snapshot: { addressMismatch, changedDefaultsAdvice },
 }: SnapshotWithTopology): Finding | null {
   if (addressMismatch == null) return null;
   return createFinding("ADDRESS_MISMATCH", "error", null, {
     message: addressMismatch,
-    action: APPLY_BY_RESTART_ADVICE,
+    action: changedDefaultsAdvice ?? APPLY_BY_RESTART_ADVICE,
   });
 }
 
@@ -85,12 +85,12 @@ export function checkAddressMismatch({
  * previous settings.
  */
 export function checkUnappliedChanges({
-  snapshot: { unappliedChanges },
+  snapshot: { unappliedChanges, changedDefaultsAdvice },
 }: SnapshotWithTopology): Finding | null {
   if (unappliedChanges == null) return null;
   return createFinding("CONFIG_NOT_APPLIED", "info", null, {
     message: unappliedChanges,
-    action: APPLY_BY_RESTART_ADVICE,
+    action: changedDefaultsAdvice ?? APPLY_BY_RESTART_ADVICE,
   });
 }
 

@@ -47,7 +47,9 @@ async function assertRunningSettingsUsable({ runtime, topology, unapplied }: Con
   if (unapplied === undefined) return;
   const running = await runtime.effectiveConfig.getAccess();
   if (running !== null && (running.access.tls === null) === (topology.security.tls === null)) return;
-  throw new UsageError(`connecting to ${topology.name}: ${unapplied}`, { next: APPLY_BY_RESTART_ADVICE });
+  throw new UsageError(`connecting to ${topology.name}: ${unapplied}`, {
+    next: runtime.stateDirectory.adviseOnChangedDefaults() ?? APPLY_BY_RESTART_ADVICE,
+  });
 }
 
 function parseNodeRequest(

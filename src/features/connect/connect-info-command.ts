@@ -28,10 +28,11 @@ export async function runConnectInfoCommand({ io, options }: Invocation): Promis
     return 0;
   }
   const drift = await ctx.runtime.stateDirectory.describeAddressDrift();
+  const advice = ctx.runtime.stateDirectory.adviseOnChangedDefaults() ?? APPLY_BY_RESTART_ADVICE;
   const notes =
     drift === null
       ? getConnectInfoWarnings(info, ctx.topology.localHost)
-      : [`these settings are not in effect yet: ${drift}; ${formatAdvice(APPLY_BY_RESTART_ADVICE)}`];
+      : [`these settings are not in effect yet: ${drift}; ${formatAdvice(advice)}`];
   // Notes go to stderr, because the code on stdout may be redirected to a file.
   for (const note of notes) io.log(note);
   io.out(client === null ? renderConnectInfo(info, io.colors) : client.render(info.cluster));

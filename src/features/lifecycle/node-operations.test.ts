@@ -14,6 +14,7 @@ it("checks a forced master start under the lease, after supervisor repairs that 
     stateDirectory: {
       getUnmigratedFormat: () => null,
       describeAddressDrift: async () => null,
+      adviseOnChangedDefaults: () => null,
       assertLogDirUsable: () => {},
       acquireLease: async () => {
         leased = true;

@@ -19,7 +19,7 @@ export async function runAclCommand({ io, options }: Invocation): Promise<number
   const addressDrift = await ctx.runtime.stateDirectory.describeAddressDrift();
   if (addressDrift !== null)
     throw new VedetteError(`reading the ACL permissions of ${ctx.topology.name}: ${addressDrift}`, {
-      next: APPLY_BY_RESTART_ADVICE,
+      next: ctx.runtime.stateDirectory.adviseOnChangedDefaults() ?? APPLY_BY_RESTART_ADVICE,
     });
   const users = await buildAclUserReports(ctx);
   if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, users } satisfies AclJson);

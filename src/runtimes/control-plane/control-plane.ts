@@ -74,7 +74,7 @@ import {
   SUPERVISOR_OWN_PROBLEMS_KEY,
 } from "./supervisor/supervisor-records.ts";
 import { getLogSettingsOf, runsAsServerUser } from "../../config/server-user.ts";
-import { DEFAULTS_VERSION } from "../../config/changed-defaults.ts";
+import { adviseOnChangedDefaults, DEFAULTS_VERSION } from "../../config/changed-defaults.ts";
 import { ignoreStoredFilesInGit } from "../../state/git-ignore.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
@@ -128,13 +128,22 @@ export function createStateDirectoryBinding(
     return isStopped ? null : drifts.join("; ");
   }
 
+  function getAppliedDefaultsVersion(): number {
+    const marker = readStateDirMarker(paths);
+    if (marker !== null) return marker.defaults ?? 1;
+    // Nodes without a marker may have run with any defaults. The other runtimes record them with the deployment.
+    const hasRun = existsSync(paths.desiredState) && !RUNTIME_TRAITS[topology.runtime].spansHosts;
+    return hasRun ? 1 : DEFAULTS_VERSION;
+  }
+
   async function assertNoAddressDrift(action: string): Promise<void> {
     const drift = await describeAddressDrift();
     if (drift === null) return;
     const restore = await store.read(RESTORE_RECORD);
     throw new UsageError(`${action} (cluster ${topology.name}): ${drift}`, {
       next:
-        restore === null || isRestoreComplete(restore) ? APPLY_BY_RESTART_ADVICE : UNDO_FOR_RESTORE_ADVICE,
+        adviseOnChangedDefaults(topology, getAppliedDefaultsVersion()) ??
+        (restore === null || isRestoreComplete(restore) ? APPLY_BY_RESTART_ADVICE : UNDO_FOR_RESTORE_ADVICE),
     });
   }
 
@@ -150,13 +159,8 @@ export function createStateDirectoryBinding(
       return { level: marker.durability, replicas: dataNodes.length - 1 };
     },
 
-    getAppliedDefaultsVersion(): number {
-      const marker = readStateDirMarker(paths);
-      if (marker !== null) return marker.defaults ?? 1;
-      // Nodes without a marker may have run with any defaults. The other runtimes record them with the deployment.
-      const hasRun = existsSync(paths.desiredState) && !RUNTIME_TRAITS[topology.runtime].spansHosts;
-      return hasRun ? 1 : DEFAULTS_VERSION;
-    },
+    getAppliedDefaultsVersion,
+    adviseOnChangedDefaults: () => adviseOnChangedDefaults(topology, getAppliedDefaultsVersion()),
 
     getAppliedBuild: () => readStateDirMarker(paths)?.build ?? null,
     getUnmigratedFormat: () => getUnmigratedFormat(readStateDirMarker(paths)),

@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
+import type { StatusJson } from "../../../src/cluster/status-json.ts";
 import { STATE_FORMAT_VERSION } from "../../../src/state/state-format.ts";
 import { queryInfoField } from "../../faults/checker/inspect-servers.ts";
 import { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
@@ -104,4 +105,28 @@ it("leaves the earlier format until the file states the changed defaults, and na
 
   edit("cluster", { schema: STATE_FORMAT_VERSION, defaults: 2, build: "99.0.0+abc" });
   expect((await cluster.run(["up"])).err).toContain("this downgrades Vedette from 99.0.0+abc");
+});
+
+it("advises the changed defaults instead of a restart if the file was not edited", async () => {
+  const previousDefaults = "security: off\nprofile: cache\ndurability: async\n";
+  const { cluster, edit, vedette } = await start(LocalCluster, YAML + previousDefaults);
+  const file = cluster.topology.file!;
+  const text = readFileSync(file, "utf8").replace(previousDefaults, "");
+  edit("cluster", { schema: 2, defaults: undefined });
+  writeFileSync(file, text);
+  for (const command of ["status", "doctor", "connect-info", "acl", "switchover --yes", "backup"]) {
+    const { out, err } = await cluster.run(command.split(" "));
+    expect(out + err, command).not.toMatch(/all-at-once|undo the edit/);
+  }
+  const { findings } = JSON.parse((await cluster.run(["status", "--json"])).out) as StatusJson;
+  const action = findings.find(({ code }) => code === "CONFIG_NOT_APPLIED")?.action ?? "";
+  const lines = [...(await cluster.run(["up", "--dry-run"])).err.matchAll(/to keep .*: +(\w+: \w+)$/gm)].map(
+    ([, line]) => line!,
+  );
+  expect(lines).toContain("security: off");
+  for (const line of lines) expect(action).toContain(line);
+
+  writeFileSync(file, `${text}${lines.join("\n")}\n`);
+  await vedette("up", "--yes");
+  expect(await vedette("status")).not.toContain("CONFIG_NOT_APPLIED");
 });
