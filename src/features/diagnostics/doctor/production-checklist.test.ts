@@ -24,6 +24,16 @@ function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) 
 }
 
 it.each([
+  ["{}", "fail", "no CPU limit"],
+  ["{ memory: 4gb }", "fail", "no CPU limit"],
+  ["{ cpus: 2 }", "pass", "memory and CPU limits are set"],
+  ["{ cpus: 2 }\nredis: { config: { maxmemory: 0 } }", "fail", "no memory limit"],
+])("counts Docker's default memory limit with resources %j", (resources, result, observed) => {
+  const item = evaluateItem("limits", `runtime: docker\nresources: ${resources}`, () => ({}));
+  expect(item).toMatchObject({ result, observed: expect.stringContaining(observed) });
+});
+
+it.each([
   ["local", 0, "fail"],
   ["local", 1000, "pass"],
   ["kubernetes", 0, "fail"],

@@ -2,6 +2,7 @@ import {
   advise,
   APPLY_CONFIG,
   CONFIG_FILE,
+  listAdvice,
   setting,
   START_PROCESSES,
   toSuggestedAction,
@@ -10,6 +11,7 @@ import {
   type SuggestedAction,
 } from "../../../base/remedy.ts";
 import {
+  getMaxMemory,
   listAllNodes,
   getSentinelMajority,
   type ClusterNode,
@@ -285,7 +287,7 @@ function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
   return pass(`each alert links to its runbook under ${baseUrl}`);
 }
 
-/** Whether the checklist requires `resources.memory` and `resources.cpus`. */
+/** Whether the checklist requires memory and CPU limits for the containers. */
 const REQUIRES_CONTAINER_LIMITS: Record<RuntimeKind, boolean> = {
   local: false,
   docker: true,
@@ -304,10 +306,17 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
     );
   const { resources, runtime } = topology;
   if (!REQUIRES_CONTAINER_LIMITS[runtime]) return pass("maxmemory is set");
-  if (resources.memoryBytes === null || resources.cpus === null)
+  // The default memory limit is derived from the configured maxmemory.
+  const hasMemoryLimit =
+    resources.memoryBytes !== null || topology.redis.nodes.every((node) => getMaxMemory(node) > 0);
+  const missing = [
+    ...(hasMemoryLimit ? [] : [{ name: "memory", key: setting("resources.memory") }]),
+    ...(resources.cpus !== null ? [] : [{ name: "CPU", key: setting("resources.cpus") }]),
+  ];
+  if (missing.length > 0)
     return fail(
-      "maxmemory is set, but containers have no limits",
-      advise`set ${setting("resources.memory")} and ${setting("resources.cpus")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
+      `maxmemory is set, but containers have no ${missing.map(({ name }) => name).join(" or ")} limit`,
+      advise`set ${listAdvice(missing.map(({ key }) => key))} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     );
   return pass("maxmemory and the containers' memory and CPU limits are set");
 }
