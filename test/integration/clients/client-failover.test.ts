@@ -20,6 +20,7 @@ import {
   CLIENT_LIBRARIES,
   installClientLibraries,
   startExample,
+  type ClientLibrary,
   type LibraryInstallation,
 } from "../../support/client-examples/client-libraries.ts";
 import {
@@ -31,8 +32,9 @@ import { withTrialCluster } from "../../support/client-examples/live-trial.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
 import { RecordingProxy } from "../../support/recording-proxy.ts";
 import { useSharedCluster, useSharedFixture } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
-const SECURED_YAML = "security: { auth: acl, tls: on, clientCertificates: required }\n";
+const SECURED_YAML = "durability: fenced\nsecurity: { auth: acl, tls: on, clientCertificates: required }\n";
 
 // The hooks download libraries and run compilers, which takes minutes on a busy host.
 vi.setConfig({ hookTimeout: 900_000 });
@@ -48,7 +50,7 @@ afterAll(() => rmSync(installDir, { recursive: true, force: true }));
 
 describe.each([
   ["without authentication", NO_AUTH_YAML],
-  ["with ACL users, TLS and client certificates", SECURED_YAML],
+  ["with fencing, ACL users, TLS and client certificates", SECURED_YAML],
 ])("the client examples %s", (_, yaml) => {
   describe.each(CLIENT_FAULTS)("after a %s", (fault) => {
     const getOutcomes = useSharedFixture(
@@ -67,6 +69,60 @@ describe.each([
         ...guarantees,
       });
     });
+  });
+});
+
+describe("the client examples while the master has too few replicas", () => {
+  const getCluster = useSharedCluster(() => LiveCluster.createAndStart(NO_AUTH_YAML));
+
+  /** Starts an example, and makes the master reply NOREPLICAS until `unfence` is called. */
+  async function startFenced(library: ClientLibrary) {
+    const cluster = getCluster();
+    const master = await cluster.getMaster();
+    const { out } = await runVedetteAsync(cluster.dir, "connect-info", "--client", library.name);
+    await cluster.call(master, "FLUSHALL");
+    const client = await startExample(installDir, library, out, {});
+    onTestFinished(() => client.stop());
+    const requireReplicas = async (count: number) =>
+      void (await cluster.call(master, "CONFIG", "SET", "min-replicas-to-write", String(count)));
+    onTestFinished(() => requireReplicas(0));
+    await cluster.call(master, "CONFIG", "RESETSTAT");
+    await requireReplicas(99);
+    return {
+      client,
+      callMaster: (command: string, ...args: string[]) => cluster.call(master, command, ...args),
+      unfence: () => requireReplicas(0),
+    };
+  }
+
+  it.for(CLIENT_LIBRARIES)("$name retries NOREPLICAS", async (library, context) => {
+    skipUnlessInstalled(library.name, context);
+    const { client, callMaster, unfence } = await startFenced(library);
+    await waitFor(
+      "several rejected writes",
+      async () =>
+        /errorstat_NOREPLICAS:count=(?:[5-9]|\d\d)/.test(String(await callMaster("INFO", "errorstats"))),
+      { timeoutMs: 10_000 },
+    );
+    await unfence();
+    await client.waitForWrites(5);
+    expect(client.errors).toEqual([]);
+  });
+
+  it("ioredis stops resending, so that it does not apply a failed write later", async (context) => {
+    skipUnlessInstalled("ioredis", context);
+    const { client, callMaster, unfence } = await startFenced(
+      CLIENT_LIBRARIES.find(({ name }) => name === "ioredis")!,
+    );
+    await waitFor(
+      "the error to reach the application",
+      async () => client.errors.some((error) => error.startsWith("NOREPLICAS")),
+      { timeoutMs: 60_000, describeState: () => client.errors.slice(-5) },
+    );
+    const lastBefore = client.acknowledged.at(-1)!;
+    await unfence();
+    await client.waitForWrites(5);
+    expect(await callMaster("EXISTS", `ioredis:${lastBefore + 1}`)).toBe(0);
   });
 });
 

@@ -6,8 +6,9 @@ import { renderCeleryCode, renderDjangoCode, renderRqCode } from "./python-recip
 import { renderSidekiqCode } from "./sidekiq-recipe.ts";
 
 const EVICTION_ADVICE = {
-  jobs: "needs maxmemory-policy noeviction, or Redis can delete jobs. Set `profile: store` in vedette.yaml.",
-  sessions: "an evicted session logs its user out. To prevent that, set `profile: store` in vedette.yaml.",
+  jobs: "needs maxmemory-policy noeviction, which is Vedette's default. `profile: cache` can delete jobs.",
+  sessions:
+    "Vedette evicts no key by default. `profile: cache` can evict a session, which logs its user out.",
   nothing: "any maxmemory-policy works, because the adapter stores no keys.",
 };
 

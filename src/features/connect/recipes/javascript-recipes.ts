@@ -11,8 +11,8 @@ const BULLMQ_WORKER_TIMEOUT_MS = 12_000;
 /** Renders a BullMQ queue and a function that starts its worker. */
 export function renderBullmqCode(cluster: ClientConnectionConfig): string {
   const imports = ['import { Queue, Worker } from "bullmq";', 'import { Redis } from "ioredis";'];
-  // With `profile: store`, a new master replies NOREPLICAS until its first replica has connected.
-  return `${renderIoredisOptions(cluster, imports, "READONLY|UNBLOCKED|NOREPLICAS")}
+  // With `durability: fenced`, a new master replies NOREPLICAS until its first replica has connected.
+  return `${renderIoredisOptions(cluster, imports, "/^(READONLY|UNBLOCKED|NOREPLICAS)/.test(error.message)")}
 const logError = (error) => console.error(\`bullmq: \${error.message}\`);
 
 // ioredis resends unanswered commands, so a job may run twice unless you give it a jobId.
@@ -39,7 +39,7 @@ export function renderSocketIoCode(cluster: ClientConnectionConfig): string {
     'import { Redis } from "ioredis";',
     'import { Server } from "socket.io";',
   ];
-  return `${renderIoredisOptions(cluster, imports, "READONLY")}
+  return `${renderIoredisOptions(cluster, imports, "/^(READONLY)/.test(error.message)")}
 
 ${IOREDIS_CONNECT}
 
@@ -66,7 +66,7 @@ export function renderExpressCode(cluster: ClientConnectionConfig): string {
     'import session from "express-session";',
     'import { Redis } from "ioredis";',
   ];
-  return `${renderIoredisOptions(cluster, imports, "READONLY|NOREPLICAS")}
+  return `${renderIoredisOptions(cluster, imports, "/^(READONLY|NOREPLICAS)/.test(error.message)")}
 
 // Reads from the master, because a replica may not have a new session yet. After a reconnect, a command may run twice.
 const redis = new Redis(cluster).on("error", (error) => console.error(\`redis: \${error.message}\`));

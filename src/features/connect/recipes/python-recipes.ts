@@ -7,7 +7,7 @@ import {
 } from "../snippets/redis-py-snippet.ts";
 import { formatAsSeconds, joinSnippetLines, toStringLiteral } from "../snippets/snippet-helpers.ts";
 
-/** Renders `with_retry`. With `profile: store`, a new master replies NOREPLICAS until its first replica has connected. */
+/** Renders `with_retry`. With `durability: fenced`, a new master replies NOREPLICAS until its first replica has connected. */
 function renderRetryHelper({ timeouts }: ClientConnectionConfig, repeated: "job" | "command"): string {
   return `def with_retry(command):
     """Retries during a failover, so a ${repeated} may run twice."""

@@ -64,8 +64,8 @@ func withRetry(ctx context.Context, command func() error) error {
 \tfor {
 \t\terr := command()
 \t\tvar reply redis.Error
-\t\tmoved := redis.IsReadOnlyError(err) || redis.HasErrorPrefix(err, "UNBLOCKED")
-\t\tanswered := err == nil || (errors.As(err, &reply) && !moved)
+\t\tcanRetry := redis.IsReadOnlyError(err) || redis.HasErrorPrefix(err, "UNBLOCKED") || redis.HasErrorPrefix(err, "NOREPLICAS")
+\t\tanswered := err == nil || (errors.As(err, &reply) && !canRetry)
 \t\tif answered || ctx.Err() != nil || time.Now().After(end) {
 \t\t\treturn err
 \t\t}

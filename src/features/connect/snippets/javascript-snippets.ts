@@ -11,7 +11,9 @@ import type { Address, ClientConnectionConfig, ClientTimeouts } from "./client-c
 /** Renders JavaScript code that connects to the cluster through Sentinel with ioredis. */
 export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
   return joinSnippetLines(
-    renderIoredisOptions(cluster, ['import { Redis } from "ioredis";'], "READONLY|UNBLOCKED"),
+    renderIoredisOptions(cluster, ['import { Redis } from "ioredis";'], "canResend(error)"),
+    "",
+    renderIoredisResendRule(cluster.timeouts),
     "",
     IOREDIS_CONNECT,
     "",
@@ -23,6 +25,21 @@ export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
     '// Give a blocking reader its own client, and block for 1 s at a time: await reader.blpop("jobs", 1)',
     IOREDIS_SUBSCRIBER,
   );
+}
+
+/**
+ * Renders `canResend`. ioredis also resends a command that has timed out, so an unlimited retry would collect
+ * every write of a long outage, and apply them all when it ends.
+ */
+function renderIoredisResendRule({ replyMs, failoverMs }: ClientTimeouts): string {
+  return `// A new master replies NOREPLICAS until a replica has connected. Without a limit, ioredis would resend forever.
+const fenced = { since: 0, last: -Infinity };
+function canResend({ message }, now = performance.now()) {
+  if (!message.startsWith("NOREPLICAS")) return /^(READONLY|UNBLOCKED)/.test(message);
+  if (now - fenced.last > ${replyMs}) fenced.since = now;
+  fenced.last = now;
+  return now - fenced.since < ${failoverMs};
+}`;
 }
 
 /** The function `connect`, which needs the `cluster` of `renderIoredisOptions`. */
@@ -41,12 +58,12 @@ function connectSubscriber(options) {
 
 /**
  * Renders the imports and the ioredis options `cluster`.
- * @param resentErrors a regular expression for the error codes after which ioredis reconnects and resends a command
+ * @param resendCondition a JavaScript condition on `error`, under which ioredis reconnects and resends a command
  */
 export function renderIoredisOptions(
   cluster: ClientConnectionConfig,
   imports: readonly string[],
-  resentErrors: string,
+  resendCondition: string,
 ): string {
   const { name, sentinels, timeouts } = cluster;
   return joinSnippetLines(
@@ -70,7 +87,7 @@ export function renderIoredisOptions(
     `  commandTimeout: ${timeouts.failoverMs},`,
     "  retryStrategy: (times) => Math.min(times * 50, 1000),",
     "  // Returning 2 reconnects and resends the command to the new master.",
-    `  reconnectOnError: (error) => (/^(${resentErrors})/.test(error.message) ? 2 : false),`,
+    `  reconnectOnError: (error) => (${resendCondition} ? 2 : false),`,
     "};",
   );
 }
@@ -126,8 +143,8 @@ export function renderNodeRedisSnippet(cluster: ClientConnectionConfig): string 
 function renderNodeRedisHelpers({ replyMs, failoverMs }: ClientTimeouts): string {
   return `let master, connecting;
 const isReadOnly = (error) => error.message.startsWith("READONLY");
-const hasMoved = (error) =>
-  /^(READONLY|UNBLOCKED)/.test(error.message) || !(error instanceof ErrorReply || error instanceof TypeError);
+const canRetry = (error) =>
+  /^(READONLY|UNBLOCKED|NOREPLICAS)/.test(error.message) || !(error instanceof ErrorReply || error instanceof TypeError);
 
 // Sends a command at most once: await call((redis) => redis.incr("orders"))
 async function call(command) {
@@ -153,7 +170,7 @@ async function withRetry(command) {
     try {
       return await call(command);
     } catch (error) {
-      if (!hasMoved(error) || performance.now() > end) throw error;
+      if (!canRetry(error) || performance.now() > end) throw error;
       await sleep(100);
     }
   }
@@ -171,7 +188,7 @@ async function listen(start) {
       if (sentinels[0].isOpen) await start(redis);
       while (redis.isReady && sentinels[0].isOpen) await sleep(100);
     } catch (error) {
-      if (!hasMoved(error)) throw error;
+      if (!canRetry(error)) throw error;
     } finally {
       listeners.delete(redis);
       if (redis?.isOpen) redis.destroy();

@@ -131,8 +131,8 @@ function renderRetryHelper(ms: number): string {
         return command.get();
       } catch (JedisException error) {
         String reply = String.valueOf(error.getMessage());
-        boolean moved = reply.matches("(READONLY|UNBLOCKED).*") || !(error instanceof JedisDataException);
-        if (!moved || System.nanoTime() > end) throw error;
+        boolean canRetry = reply.matches("(READONLY|UNBLOCKED|NOREPLICAS).*") || !(error instanceof JedisDataException);
+        if (!canRetry || System.nanoTime() > end) throw error;
         Thread.sleep(100);
       }
     }

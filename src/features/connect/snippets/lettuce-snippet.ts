@@ -101,14 +101,14 @@ function renderCommandHelpers({ replyMs, failoverMs }: ClientTimeouts): string {
       try {
         return call(command);
       } catch (RedisException error) {
-        if (!hasMoved(error) || System.nanoTime() > end) throw error;
+        if (!canRetry(error) || System.nanoTime() > end) throw error;
         Thread.sleep(100);
       }
     }
   }
 
-  private static boolean hasMoved(RedisException error) {
-    return !(error instanceof RedisCommandExecutionException) || error.getMessage().matches("(READONLY|UNBLOCKED).*");
+  private static boolean canRetry(RedisException error) {
+    return !(error instanceof RedisCommandExecutionException) || error.getMessage().matches("(READONLY|UNBLOCKED|NOREPLICAS).*");
   }
 
   /** Repeats a read on a connection of its own. Block for 1 s at a time: read(redis -> handle(redis.blpop(1, "jobs"))) */
@@ -118,7 +118,7 @@ function renderCommandHelpers({ replyMs, failoverMs }: ClientTimeouts): string {
         connection.setTimeout(Duration.ofMillis(${replyMs}));
         while (true) step.accept(connection.sync());
       } catch (RedisException error) {
-        if (!hasMoved(error)) throw error;
+        if (!canRetry(error)) throw error;
       } catch (CancellationException closed) {
         // Connect again.
       }
@@ -137,7 +137,7 @@ function renderCommandHelpers({ replyMs, failoverMs }: ClientTimeouts): string {
         // Only a missing reply reveals a frozen master.
         for (;; Thread.sleep(1000)) connection.sync().ping();
       } catch (RedisException error) {
-        if (!hasMoved(error)) throw error;
+        if (!canRetry(error)) throw error;
       } catch (CancellationException closed) {
         // Connect again.
       }

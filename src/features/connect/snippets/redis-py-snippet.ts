@@ -29,7 +29,7 @@ def with_retry(command):
 
     Block for 1 s at a time: with_retry(lambda: master.blpop("jobs", 1))
     """
-${renderRedisPyRetryLoop(timeouts, 'str(error).startswith("UNBLOCKED")')}
+${renderRedisPyRetryLoop(timeouts, 'str(error).startswith(("UNBLOCKED", "NOREPLICAS"))')}
 
 
 def subscribe(*channels):
