@@ -1,4 +1,6 @@
 const NEWLINE = 0x0a;
+const CARRIAGE_RETURN = 0x0d;
+const ZERO = 0x30;
 const ARRAY_PREFIX = 0x2a; // *
 const BULK_STRING_PREFIX = 0x24; // $
 const ANNOTATION_PREFIX = 0x23; // #
@@ -7,6 +9,10 @@ const ANNOTATION_PREFIX = 0x23; // #
  * below the 1,023 bytes after which the server would start to read the next line (AOF_ANNOTATION_LINE_MAX_LEN).
  */
 const MAX_LINE_BYTES = 256;
+/** A number with more digits may not be a safe integer. */
+const MAX_DIGITS = 15;
+/** Enough for the name and the argument of `SELECT`. */
+const SELECT_ARG_BYTES = 16;
 
 /** A command in an append-only file or in a replication stream, which has the same format. */
 export interface ScannedAofCommand {
@@ -19,6 +25,9 @@ export interface ScannedAofCommand {
   time: number | null;
   /** The database selected by this command or an earlier one; null before the first `SELECT`. */
   db: number | null;
+  /** The chunk that ends the command, and the command's position in it. The position is -1 if it began in an earlier chunk. */
+  chunk: Buffer;
+  chunkOffset: number;
 }
 
 /** Returns the name of a scanned command in lowercase. */
@@ -28,6 +37,7 @@ export function getCommandName({ argv: [name] }: Pick<ScannedAofCommand, "argv">
 
 /** Receives each scanned command, with at most `AofCommandListener.maxArgBytes` bytes of each argument. */
 export interface AofCommandListener {
+  /** With `Infinity`, the arguments share their memory with the scanned chunks. */
   maxArgBytes: number;
   onCommand(command: ScannedAofCommand): void;
 }
@@ -52,6 +62,8 @@ export class AofScanner {
   startsWithTime = false;
   /** Why the rest of the input cannot be parsed; null while the input is valid. */
   parseError: string | null = null;
+  /** The database of the last `SELECT`, or null before the first one. */
+  db: number | null = null;
 
   private bytesRead = 0;
   private line: Buffer = Buffer.alloc(0);
@@ -62,7 +74,10 @@ export class AofScanner {
   private argv: Buffer[] = [];
   private argChunks: Buffer[] = [];
   private start = 0;
-  private db: number | null = null;
+  /** How much of each argument of the current command to keep, or null to keep no arguments. */
+  private argBytes: number | null = null;
+  /** Where the line ends that `readLength` has read last. */
+  private lineEnd = 0;
 
   constructor(private readonly listener: AofCommandListener | null = null) {}
 
@@ -71,14 +86,58 @@ export class AofScanner {
     while (position < chunk.length && this.parseError === null) {
       if (this.remainingBytes > 0) {
         const part = Math.min(this.remainingBytes, chunk.length - position);
-        if (this.listener !== null)
-          this.bufferArgBytes(chunk.subarray(position, position + part), this.listener.maxArgBytes);
+        if (this.argBytes !== null)
+          this.bufferArgBytes(chunk.subarray(position, position + part), this.argBytes);
         this.remainingBytes -= part;
         position += part;
         this.bytesRead += part;
-        if (this.remainingBytes === 0) this.finishArg();
-      } else position += this.readLine(chunk, position);
+        if (this.remainingBytes === 0) this.finishArg(chunk);
+      } else position += this.readWholeCommand(chunk, position) || this.readLine(chunk, position);
     }
+  }
+
+  /** The fast path, for a well-formed command within one chunk. Returns its length, or 0 without reading anything. */
+  private readWholeCommand(chunk: Buffer, start: number): number {
+    if (this.remainingArgs > 0 || this.line.length > 0) return 0;
+    const count = this.readLength(chunk, start, ARRAY_PREFIX);
+    if (count <= 0) return 0;
+    const maxBytes = this.getArgBytes(count);
+    const argv: Buffer[] = [];
+    let position = this.lineEnd;
+    for (let index = 0; index < count; index++) {
+      const length = this.readLength(chunk, position, BULK_STRING_PREFIX);
+      position = this.lineEnd + length + 2;
+      if (length < 0 || position > chunk.length) return 0;
+      if (maxBytes === null) continue;
+      const arg = chunk.subarray(this.lineEnd, this.lineEnd + Math.min(length, maxBytes));
+      argv.push(maxBytes === Infinity ? arg : Buffer.from(arg));
+    }
+    this.start = this.bytesRead;
+    this.bytesRead += position - start;
+    this.finishCommand(argv, chunk, start);
+    return position - start;
+  }
+
+  /** Reads a line such as `$12`. Returns -1 if the line is incomplete or has another form. */
+  private readLength(chunk: Buffer, start: number, prefix: number): number {
+    if (chunk[start] !== prefix) return -1;
+    let length = 0;
+    for (let position = start + 1; position <= start + MAX_DIGITS + 1; position++) {
+      const byte = chunk[position] ?? 0;
+      if (byte < ZERO || byte > ZERO + 9) {
+        this.lineEnd = position + 2;
+        return position > start + 1 && byte === CARRIAGE_RETURN && chunk[position + 1] === NEWLINE
+          ? length
+          : -1;
+      }
+      length = length * 10 + byte - ZERO;
+    }
+    return -1;
+  }
+
+  /** Without a listener, only a command that may be `SELECT` needs its arguments. */
+  private getArgBytes(argumentCount: number): number | null {
+    return this.listener?.maxArgBytes ?? (argumentCount === 2 ? SELECT_ARG_BYTES : null);
   }
 
   private readLine(chunk: Buffer, position: number): number {
@@ -103,6 +162,7 @@ export class AofScanner {
       else this.parseError = `expected the length of a value, found ${JSON.stringify(text.slice(0, 40))}`;
     } else if (line[0] === ARRAY_PREFIX && Number.isSafeInteger(number) && number > 0) {
       this.remainingArgs = number;
+      this.argBytes = this.getArgBytes(number);
       this.start = this.bytesRead - line.length;
       this.argv = [];
     } else if (line[0] === ANNOTATION_PREFIX) this.parseAnnotation(text);
@@ -129,15 +189,19 @@ export class AofScanner {
     if (bytesToCopy > 0) this.argChunks.push(part.subarray(0, bytesToCopy));
   }
 
-  private finishArg(): void {
-    if (this.listener !== null) this.argv.push(Buffer.concat(this.argChunks));
+  private finishArg(chunk: Buffer): void {
+    if (this.argBytes !== null) this.argv.push(Buffer.concat(this.argChunks));
     this.argChunks = [];
     this.remainingArgs -= 1;
-    if (this.remainingArgs > 0) return;
-    this.completeBytes = this.bytesRead;
-    const { argv, start } = this;
-    if (getCommandName({ argv }) === "select") this.db = Number(argv[1]);
-    this.listener?.onCommand({ argv, start, end: this.bytesRead, time: this.lastTime, db: this.db });
+    if (this.remainingArgs === 0) this.finishCommand(this.argv, chunk, -1);
+  }
+
+  private finishCommand(argv: Buffer[], chunk: Buffer, chunkOffset: number): void {
+    const { start, bytesRead: end, lastTime: time } = this;
+    this.completeBytes = end;
+    if (argv[0]?.length === "select".length && getCommandName({ argv }) === "select")
+      this.db = Number(argv[1]);
+    this.listener?.onCommand({ argv, start, end, time, db: this.db, chunk, chunkOffset });
   }
 }
 

@@ -120,6 +120,7 @@ export function findCommandKeys({ keySpecs }: RedisCommandInfo, argv: readonly B
     const { first, step } = spec;
     const last = "countAt" in spec ? first + (Number(argv[spec.countAt]) - 1) * step : spec.last;
     const end = last < 0 ? argv.length + last : last;
+    if (end === first) return argv.slice(first, first + 1);
     return argv.filter(
       (_, position) => position >= first && position <= end && (position - first) % step === 0,
     );
