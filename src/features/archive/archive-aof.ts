@@ -396,7 +396,12 @@ async function rollOverChain(
 ): Promise<ArchivePassResult> {
   const location = await readAofLocation(job.ctx, node, job.action);
   const next = await createAofChainFromBase(job, location, aofStatus, getCurrentBase(aofStatus));
-  await updateAofChainManifest(job.store, { ...old, until: Math.max(old.until, next.from), ended: reason });
+  await updateAofChainManifest(job.store, {
+    ...old,
+    until: Math.max(old.until, next.from),
+    successor: next.id,
+    ended: reason,
+  });
   return toNewChainResult(next, reason, aofStatus.position);
 }
 

@@ -23,6 +23,8 @@ export const ChainSegment = z.object({
   lastTime: z.number().nullable(),
   /** True if no command precedes the annotation of `firstTime`. */
   startsWithTime: z.boolean(),
+  /** The database that is selected at the segment's end, so that a reader can start at the next one. Absent if unknown. */
+  db: countSchema.optional(),
 });
 export type ChainSegment = z.infer<typeof ChainSegment>;
 
@@ -91,6 +93,8 @@ const chainFieldsSchema = z.object({
   /** The segments after the paged ones. It is empty only if the chain has no segment. */
   segments: z.array(ChainSegment),
   damage: ChainDamage.optional(),
+  /** The chain that continues this one without a gap, from a later base of the same server process. */
+  successor: z.string().optional(),
   /** Why the chain was closed; null while it is active. */
   ended: z.string().nullable(),
 });

@@ -146,6 +146,7 @@ async function appendSegment(
   const start = last?.aof === aof ? last.end : 0;
   const path = `${HELD_DIR}/${aof}`;
   const scanner = new AofScanner();
+  scanner.db = start === 0 ? null : (last?.db ?? null);
   for await (const chunk of await data.read(chain.node, path, start)) {
     signal.throwIfAborted();
     scanner.push(chunk as Buffer);
@@ -177,7 +178,18 @@ async function appendSegment(
   const { firstTime, lastTime, startsWithTime } = lacksTimestamps
     ? { firstTime: second, lastTime: second, startsWithTime: true }
     : scanner;
-  const segment: ChainSegment = { file, aof, start, end, bytes, sha256, firstTime, lastTime, startsWithTime };
+  const segment: ChainSegment = {
+    file,
+    aof,
+    start,
+    end,
+    bytes,
+    sha256,
+    firstTime,
+    lastTime,
+    startsWithTime,
+    db: scanner.db ?? undefined,
+  };
   const paged = pageSegments(chain);
   if (paged === null) return { ...chain, segments: [...chain.segments, segment] };
   // The name is a digest of the page, so an existing file of that name has the same content.
