@@ -46,8 +46,32 @@ export interface BackupDownloadOptions {
 type ChainPart = StoredAofChainFile & { path: string; offset: number };
 
 const AOF_DIR_NAME = "appendonlydir";
-const BASE_FILE_NAME = "appendonly.aof.1.base.rdb";
-const INCREMENT_FILE_NAME = "appendonly.aof.1.incr.aof";
+const AOF_NAME = "appendonly.aof";
+const BASE_FILE_NAME = `${AOF_NAME}.1.base.rdb`;
+const INCREMENT_FILE_NAME = `${AOF_NAME}.1.incr.aof`;
+
+/** The paths of an AOF directory and its two files, and the names with which a scratch server loads it. */
+export interface AofDirectory {
+  path: string;
+  base: string;
+  increment: string;
+  names: { dir: string; file: string };
+}
+
+/** Creates an AOF directory in `dir`, with an empty base file and an empty incremental file. */
+export async function createAofDirectory(dir: string): Promise<AofDirectory> {
+  const path = join(dir, AOF_DIR_NAME);
+  await rm(path, { recursive: true, force: true }); // left by an earlier attempt
+  await mkdir(path, { mode: 0o700 });
+  const files = {
+    [BASE_FILE_NAME]: "",
+    [INCREMENT_FILE_NAME]: "",
+    [`${AOF_NAME}.manifest`]: `file ${BASE_FILE_NAME} seq 1 type b\nfile ${INCREMENT_FILE_NAME} seq 1 type i\n`,
+  };
+  for (const [name, text] of Object.entries(files)) await writeFile(join(path, name), text, { mode: 0o600 });
+  const names = { dir: AOF_DIR_NAME, file: AOF_NAME };
+  return { path, base: join(path, BASE_FILE_NAME), increment: join(path, INCREMENT_FILE_NAME), names };
+}
 
 /**
  * Builds an AOF directory from a chain and returns its path.
@@ -93,9 +117,7 @@ async function downloadChain(
   lastTime: number,
 ): Promise<{ aofDir: string; increment: string; lastSegmentStart: number }> {
   const { store, dir, action, onBytes } = request;
-  const aofDir = join(dir, AOF_DIR_NAME);
-  await rm(aofDir, { recursive: true, force: true }); // left by an earlier attempt
-  await mkdir(aofDir, { mode: 0o700 });
+  const { path: aofDir, base, increment } = await createAofDirectory(dir);
   const listing = await listChainFiles(store, chain.id);
   const index = await readChainIndex(store, chain, listing);
   const fail = (problem: FileProblem) =>
@@ -106,8 +128,7 @@ async function downloadChain(
   if (problem !== null) throw await fail(problem);
   if (index.lostPage !== null && getLastArchivedCommandTime(index) <= lastTime)
     throw await fail(index.lostPage);
-  const increment = join(aofDir, INCREMENT_FILE_NAME);
-  const parts: ChainPart[] = [{ ...chain.base, path: join(aofDir, BASE_FILE_NAME), offset: 0 }];
+  const parts: ChainPart[] = [{ ...chain.base, path: base, offset: 0 }];
   let commandBytes = 0;
   for (const segment of segments) {
     parts.push({
@@ -119,8 +140,6 @@ async function downloadChain(
     commandBytes += segment.end - segment.start;
   }
   await assertLocalFreeSpace(aofDir, chain.base.plainBytes + commandBytes, action);
-  for (const name of [BASE_FILE_NAME, INCREMENT_FILE_NAME])
-    await writeFile(join(aofDir, name), "", { mode: 0o600 });
   const total = parts.reduce((sum, { bytes }) => sum + bytes, 0);
   let downloadedBytes = 0;
   await mapChainFiles(parts, request.signal, async (part) => {
@@ -139,12 +158,6 @@ async function downloadChain(
         : error;
     });
   });
-  const manifest = join(aofDir, "appendonly.aof.manifest");
-  await writeFile(
-    manifest,
-    `file ${BASE_FILE_NAME} seq 1 type b\nfile ${INCREMENT_FILE_NAME} seq 1 type i\n`,
-    { mode: 0o600 },
-  );
   return { aofDir, increment, lastSegmentStart: parts.at(-1)?.offset ?? 0 };
 }
 

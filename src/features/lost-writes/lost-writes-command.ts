@@ -8,13 +8,13 @@ import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
 import { formatDateAndSecond } from "../../base/time-format.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
-import { withNodeConnection, type Context } from "../../engine/context.ts";
+import type { Context } from "../../engine/context.ts";
+import { fetchCommandTable } from "../../engine/node-command-table.ts";
 import { escapeName } from "../../base/untrusted-names.ts";
 import { getCommandName } from "../../redis/aof-format.ts";
 import {
   findRedisCommandInfo,
   findCommandKeys,
-  readRedisCommandTable,
   type RedisCommandTable,
   isDataWrite,
 } from "../../redis/command-table.ts";
@@ -122,7 +122,10 @@ async function runSelectedAction(
       });
     return exportWrites(io, ctx, sources, resolve(options.export));
   }
-  const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
+  const commandTable =
+    entries.length === 0
+      ? null
+      : await fetchCommandTable(ctx, "checking the commands in the lost writes").catch(() => null);
   const limit = args[0] === undefined && !options.json ? PREVIEW_COUNT : Infinity;
   const values = options.values === true;
   const maxArgBytes = values && options.json ? Infinity : MAX_SHOWN_ARG_BYTES;
@@ -182,25 +185,6 @@ async function selectEntries({ runtime }: Context, id: string | undefined): Prom
   });
 }
 
-/** Returns the command table of the first data node that responds. */
-async function fetchCommandTable(ctx: Context): Promise<RedisCommandTable> {
-  let cause: unknown;
-  for (const node of ctx.topology.redis.nodes) {
-    try {
-      return await withNodeConnection(ctx, node, (redis) => readRedisCommandTable(redis, node.directives));
-    } catch (error) {
-      cause = error;
-    }
-  }
-  throw new VedetteError(
-    "checking the commands in the lost writes: no data node returned its command table",
-    {
-      cause,
-      next: advise`run ${vedette`up`} to start the cluster`,
-    },
-  );
-}
-
 /**
  * Reads up to `limit` commands of an entry for display. Without a command table, the first argument of each
  * command is shown as its key.
@@ -239,7 +223,7 @@ async function exportWrites(
     throw new UsageError(`writing ${file}: the file already exists`, {
       next: "choose a different file name",
     });
-  const table = await fetchCommandTable(ctx);
+  const table = await fetchCommandTable(ctx, "checking the commands in the lost writes");
   const omitted = new Set<string>();
   async function* encodeSources() {
     for (const source of sources) yield* encodeLostWritesForExport(source, table, omitted);

@@ -144,7 +144,7 @@ async function loadNewestBackup(request: LoadRequest): Promise<RestoredData> {
     throw new DamagedBackupError(`${action}: ${id} failed verification: ${verified.problems.join("; ")}`, {
       next: BACKUP_ADVICE,
     });
-  await checkRdbIntegrity({ ...request, source: id }, rdb);
+  await checkRdbIntegrity(request, rdb);
   const time = Date.parse(manifest.time);
   const { schedule, timeZone } = ctx.topology.backup;
   const intervalMs = getLongestScheduleInterval(schedule, timeZone, owner.now);

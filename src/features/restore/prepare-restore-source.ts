@@ -181,7 +181,7 @@ async function verifyForRestore(
  * bytes.
  */
 export async function checkRdbIntegrity(
-  { ctx, action, signal }: RestoreSourceRequest,
+  { ctx, action, signal }: Pick<RestoreSourceRequest, "ctx" | "action" | "signal">,
   rdb: string,
 ): Promise<number> {
   const step = `${action}: checking the RDB file`;

@@ -29,6 +29,7 @@ import { sumKeyCounts } from "../backup/backup-manifest.ts";
 import { includeHiddenBackup, type BackupRepository } from "../backup/catalog/backup-catalog.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import type { LostKeys } from "./keys/compare-keys.ts";
+import { parseDatabases } from "./keys/key-options.ts";
 import { withKeySource } from "./keys/key-source.ts";
 import { renderKeyRestorePlan, renderKeyRestoreResult } from "./keys/render-key-restore.ts";
 import {
@@ -188,13 +189,6 @@ function assertSingleMode(options: CliOptions): void {
     );
   if (beforeFlush === true && options.toTime === undefined)
     throw new UsageError("restoring: --before-flush requires --to-time");
-}
-
-function parseDatabases({ db }: CliOptions): number[] | undefined {
-  if (db === undefined || /^\d+(,\d+)*$/.test(db)) return db?.split(",").map(Number);
-  throw new UsageError(`reading --db ${db}: the value must be database numbers, separated by commas`, {
-    next: "use a value such as --db 1 or --db 0,2",
-  });
 }
 
 /** Implements `restore --keys`. Returns 1 if a selected key could not be copied. */

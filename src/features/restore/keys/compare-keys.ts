@@ -12,14 +12,12 @@ import {
   describeMasterKeys,
   describeSourceKeys,
   groupBySize,
-  MAX_KEY_BYTES,
-  readMasterMemory,
+  getReadableBytes,
   sendBatchOrThrow,
   type StoredKey,
 } from "./key-batches.ts";
 import { PrefixCounter, type PrefixCount } from "./key-prefixes.ts";
 import type { KeySource } from "./key-source.ts";
-import { getUsableBytes } from "./memory-policy.ts";
 
 /** How a key of the source compares with the master's key: its value, and its expiry time. */
 export type KeyState = "missing" | ValueComparison;
@@ -85,8 +83,6 @@ export interface KeyJob extends KeySelection {
 
 const EXAMPLES_PER_STATE = 5;
 const SCAN_COUNT = 2_000;
-/** The replies of an ordinary client are as large, so a full master is still compared. */
-const MIN_READ_BYTES = 64 * 1024;
 
 /** Compares the source's matching keys with the master, and lists those to copy in the scratch server. Only reads from the master. */
 export async function compareKeys(job: KeyJob, master: RedisConnection): Promise<KeyComparison> {
@@ -207,14 +203,13 @@ async function compareBatch(
     master,
     keys.map(({ name }) => name),
   );
-  // A reply counts toward maxmemory until it is sent, so reading a large value could evict keys.
-  const readableBytes = Math.max(MIN_READ_BYTES, getUsableBytes(await readMasterMemory(master)) / 2);
+  const readableBytes = await getReadableBytes(master);
   const states = new Map<StoredKey, KeyState>();
   const comparable = keys.flatMap((key, i) => {
     const other = current[i] ?? null;
     states.set(key, other === null ? "missing" : other.expiresAt === key.expiresAt ? "unknown" : "different");
     const memoryBytes = Math.max(key.memoryBytes, other?.memoryBytes ?? 0);
-    const isReadable = memoryBytes <= Math.min(readableBytes, MAX_KEY_BYTES);
+    const isReadable = memoryBytes <= readableBytes;
     return states.get(key) === "unknown" && isReadable ? [{ key, memoryBytes }] : [];
   });
   for (const group of groupBySize(comparable, Math.min(readableBytes, BATCH_BYTES))) {

@@ -34,12 +34,18 @@ export async function compareValues(
   db: number,
   names: readonly Buffer[],
 ): Promise<ValueComparison[]> {
-  const { scratch, workDb } = source;
   const dumps = names.map((name): RedisCommand => ["DUMP", name]);
-  const [saved, current] = await Promise.all([
-    dumpSourceKeys(scratch, names),
-    sendBatchOrThrow(master, dumps),
-  ]);
+  return comparePayloads(source, db, names, await sendBatchOrThrow(master, dumps));
+}
+
+/** Like `compareValues`, for the master's `DUMP` payloads. */
+export async function comparePayloads(
+  { scratch, workDb }: Pick<KeySource, "scratch" | "workDb">,
+  db: number,
+  names: readonly Buffer[],
+  current: readonly unknown[],
+): Promise<ValueComparison[]> {
+  const saved = await dumpSourceKeys(scratch, names);
   const results = names.map((): ValueComparison => "unknown");
   const undecided = names.flatMap((name, index) => {
     const [one, payload] = [saved[index], current[index]];

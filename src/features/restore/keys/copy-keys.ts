@@ -1,11 +1,7 @@
-import { stretchTimeout } from "../../../base/cpu-starvation.ts";
-import { describeError, VedetteError } from "../../../base/errors.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { escapeKeyName } from "../../../base/untrusted-names.ts";
-import { queryInfo, type RedisCommand, type RedisConnection } from "../../../redis/connection.ts";
-import { getReplicationInfo } from "../../../redis/info.ts";
+import type { RedisCommand, RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { parseKeyCounts } from "../../backup/rdb-snapshot.ts";
 import { COPY_MODES, getCopyListName, type CopyMode, type KeyJob } from "./compare-keys.ts";
 import {
   BATCH_BYTES,
@@ -14,12 +10,18 @@ import {
   dumpSourceKeys,
   groupBySize,
   MAX_KEY_BYTES,
-  readMasterMemory,
   sendBatch,
   sendBatchOrThrow,
   type StoredKey,
 } from "./key-batches.ts";
-import { countFittingKeys } from "./memory-policy.ts";
+import {
+  countOnlineReplicas,
+  describeStop,
+  requireRoom,
+  waitForAllReplicas,
+  waitForOneReplica,
+  type CopyStop,
+} from "./pace-copy.ts";
 
 /** What happened to the keys that a plan selected. The counts add up to that number. */
 export interface KeyCopyOutcome {
@@ -38,16 +40,10 @@ export interface KeyCopyOutcome {
   /** Keys that were not copied because the copy stopped. After a lost connection, the master may have up to one batch of them. */
   remaining: number;
   /** Why the copy stopped. It makes the exit code 1. */
-  stopped: { cause: "memory" | "failover" | "interrupted" | "error"; message: string } | null;
+  stopped: CopyStop | null;
 }
 
 const MAX_LISTED_FAILURES = 10;
-/** How long the copy waits for a replica to acknowledge a batch, in ms. */
-const REPLICATION_TIMEOUT_MS = 30_000;
-/** How long the copy waits for the other replicas at its end, in ms. */
-const FINAL_WAIT_MS = 5_000;
-
-class MasterFullError extends VedetteError {}
 
 /** Returns the outcome before the first key is copied. */
 export function createEmptyOutcome(remaining: number): KeyCopyOutcome {
@@ -69,21 +65,17 @@ export async function copyKeys(
 ): Promise<KeyCopyOutcome> {
   const outcome = createEmptyOutcome(total);
   try {
-    const { replicas } = getReplicationInfo(await queryInfo(master, "replication"));
-    const replicaCount = replicas.filter(({ state }) => state === "online").length;
+    const replicaCount = await countOnlineReplicas(master);
     for (const mode of COPY_MODES)
       for (const db of databases)
         for await (const names of readCopyList(job, db, mode)) {
           await copyBatch({ job, master, db, mode, outcome, hasReplicas: replicaCount > 0 }, names);
           job.onProgress(total - outcome.remaining, total);
         }
-    await waitForReplicas(master, replicaCount, FINAL_WAIT_MS);
+    await waitForAllReplicas(master, replicaCount);
   } catch (error) {
     master.abort(); // a batch that has timed out must not arrive later
-    const isFull = error instanceof MasterFullError || (error instanceof RedisError && error.reply === "OOM");
-    outcome.stopped = job.signal.aborted
-      ? { cause: "interrupted", message: "the command was interrupted" }
-      : { cause: isFull ? "memory" : "error", message: describeError(error) };
+    outcome.stopped = describeStop(error, job.signal);
   }
   return outcome;
 }
@@ -141,21 +133,9 @@ async function copyBatch(target: BatchTarget, names: readonly Buffer[]): Promise
     countKeys(outcome, "expired", group.length - pending.length);
     while (pending.length > 0) {
       job.signal.throwIfAborted();
-      await writeKeys(target, pending.splice(0, await requireRoom(target, pending)));
+      await writeKeys(target, pending.splice(0, await requireRoom(master, db, pending)));
     }
   }
-}
-
-/** Returns how many of the keys fit into the master now. Throws if not even the first one does. */
-async function requireRoom({ master, db }: BatchTarget, keys: readonly DumpedKey[]): Promise<number> {
-  const counts = parseKeyCounts(await queryInfo(master, "keyspace"));
-  const database = { keys: counts.keys[`db${db}`] ?? 0, expires: counts.expires[`db${db}`] ?? 0 };
-  const memory = await readMasterMemory(master);
-  const count = countFittingKeys(memory, database, keys);
-  if (count > 0) return count;
-  throw new MasterFullError(
-    `the master uses ${formatBytes(memory.usedBytes)} of its maxmemory of ${formatBytes(memory.maxBytes)}, which leaves no room for the next key (${formatBytes(keys[0]?.memoryBytes ?? 0)})`,
-  );
 }
 
 async function writeKeys(target: BatchTarget, keys: readonly DumpedKey[]): Promise<void> {
@@ -181,21 +161,7 @@ async function writeKeys(target: BatchTarget, keys: readonly DumpedKey[]): Promi
     else refusal ??= reply;
   }
   if (refusal !== null) throw refusal;
-  // Waiting limits the replication buffers, and notices a master that is cut off from its replicas.
-  if (hasReplicas && (await waitForReplicas(master, 1, stretchTimeout(REPLICATION_TIMEOUT_MS))) === 0)
-    throw new VedetteError("no replica has acknowledged the last keys, so a failover would lose them");
-}
-
-/** Returns the number of replicas that have acknowledged this connection's writes. */
-async function waitForReplicas(master: RedisConnection, count: number, timeoutMs: number): Promise<number> {
-  return Number(
-    await master.callWithTimeout(
-      timeoutMs + stretchTimeout(FINAL_WAIT_MS),
-      "WAIT",
-      count,
-      Math.ceil(timeoutMs),
-    ),
-  );
+  if (hasReplicas) await waitForOneReplica(master);
 }
 
 function countKeys(

@@ -2,7 +2,7 @@ import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { queryInfo, type RedisCommand, type RedisConnection } from "../../../redis/connection.ts";
 import { getMemoryInfo } from "../../../redis/info.ts";
-import type { MasterMemory } from "./memory-policy.ts";
+import { getUsableBytes, type MasterMemory } from "./memory-policy.ts";
 
 /** The number of keys in one pipeline. */
 export const BATCH_KEYS = 500;
@@ -111,6 +111,15 @@ export function groupBySize<Key extends { memoryBytes: number }>(
     groups.at(-1)?.push(key);
   }
   return groups;
+}
+
+/** The replies of an ordinary client are as large, so a full master is still read. */
+const MIN_READ_BYTES = 64 * 1024;
+
+/** Returns how many bytes of values may be read from the master at once. A reply counts toward `maxmemory` until it is sent, so it could evict keys. */
+export async function getReadableBytes(master: RedisConnection): Promise<number> {
+  const usableBytes = getUsableBytes(await readMasterMemory(master));
+  return Math.min(MAX_KEY_BYTES, Math.max(MIN_READ_BYTES, usableBytes / 2));
 }
 
 /** Reads the master's memory usage and limit. Throws if either is unknown. */

@@ -98,7 +98,7 @@ function describeNotRestored({ notRestored }: Pick<KeyRestorePlan, "notRestored"
   ].filter((line) => line !== false);
 }
 
-const STOP_ADVICE: Record<NonNullable<KeyCopyOutcome["stopped"]>["cause"], Advice> = {
+export const STOP_ADVICE: Record<NonNullable<KeyCopyOutcome["stopped"]>["cause"], Advice> = {
   memory: advise`raise ${setting("redis.config.maxmemory")} in ${CONFIG_FILE} and run ${APPLY_CONFIG}, or delete other keys; then run the command again`,
   failover: advise`run the command again when ${vedette`status`} shows a master`,
   interrupted: "run the command again",

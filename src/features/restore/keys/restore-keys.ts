@@ -215,7 +215,7 @@ async function copyPlannedKeys(
 }
 
 /** A replaced master accepts writes until it is demoted, so only the Sentinels can tell that the copied keys will stay. */
-async function detectFailover(ctx: Context, master: NodeId): Promise<KeyCopyOutcome["stopped"]> {
+export async function detectFailover(ctx: Context, master: NodeId): Promise<KeyCopyOutcome["stopped"]> {
   const after = await observeCluster(ctx).catch(() => null);
   const isSameMaster = after?.master?.node === master;
   const isUp = after?.nodes.some(({ node, role }) => node === master && role === "master") === true;
