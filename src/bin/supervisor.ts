@@ -53,6 +53,7 @@ import { BackupStoreWatcher } from "../features/backup/store-watch-task.ts";
 import { CredentialsSaver } from "../features/backup/credentials/credentials-task.ts";
 import { pinIncidentBackups } from "../features/backup/catalog/key-drop-pinning.ts";
 import { openBackupStore } from "../features/backup/store/open-store.ts";
+import { createReplacedValuesTask } from "../features/restore/keys/replaced-values-task.ts";
 import { KeyCountDropMonitor } from "../features/incidents/key-count-task.ts";
 import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";
 import { createMigrationTask } from "../features/kubernetes/migration-task.ts";
@@ -218,6 +219,7 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
     new BackupStoreWatcher(ctx),
     new CredentialsSaver(ctx),
     new SafetyCopiesTask(ctx, recordLosses),
+    createReplacedValuesTask(runtime.store),
     new NodeScriptsTask(ctx),
     new AlertDeliveryFailureMonitor(topology, runtime, report),
     new ScheduledSwitchoverLauncher(ctx, runtime.paths.logs),

@@ -1,6 +1,6 @@
 import type { CommandPart, CommandWord } from "../base/remedy.ts";
 import type { Topology } from "../config/topology.ts";
-import { SAFETY_COPY_ID_PATTERN } from "./safety-copy-id.ts";
+import { REPLACED_VALUES_ID_PATTERN, SAFETY_COPY_ID_PATTERN } from "./safety-copy-id.ts";
 
 /** The modes of `restore` that act on a restore that has already started. */
 const PENDING_RESTORE_FLAGS: readonly CommandWord[] = ["--commit", "--rollback", "--resume"];
@@ -18,14 +18,16 @@ export function addIdentityOption(topology: Topology, command: CommandPart): Com
 }
 
 function decryptsStoredData([name, first]: readonly CommandWord[]): boolean {
-  if (name === "backup") return first === "verify" || first === "download";
+  if (name === "backup") return first === "verify" || first === "download" || first === "writes";
   if (name !== "restore") return name === "test-restore";
   // Without arguments, the advice only mentions the command.
   return first !== undefined && !PENDING_RESTORE_FLAGS.includes(first) && !isUnencryptedSource(first);
 }
 
-/** Returns true for a safety copy, whose placeholder is `COPY`, and for a plain RDB file. */
+/** Returns true for a safety copy, whose placeholder is `COPY`, for saved values and for a plain RDB file. */
 function isUnencryptedSource(source: CommandWord): boolean {
   if (typeof source !== "string") return source.placeholder === "COPY";
-  return SAFETY_COPY_ID_PATTERN.test(source) || source.endsWith(".rdb");
+  return (
+    SAFETY_COPY_ID_PATTERN.test(source) || REPLACED_VALUES_ID_PATTERN.test(source) || source.endsWith(".rdb")
+  );
 }

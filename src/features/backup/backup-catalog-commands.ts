@@ -105,8 +105,8 @@ export async function runBackupDeleteCommand(invocation: Invocation): Promise<nu
       ]
         .filter(Boolean)
         .join("\n\n"),
-    result: ({ deleted, hidden, copies }) =>
-      `deleted ${[...deleted, ...copies].map(({ id }) => id).join(", ") || "nothing"}${renderHiddenBackupsNotice(hidden)}`,
+    result: ({ deleted, hidden, copies, saved }) =>
+      `deleted ${[...deleted, ...copies, ...saved].map(({ id }) => id).join(", ") || "nothing"}${renderHiddenBackupsNotice(hidden)}`,
     afterResult: assertBackupsDeleted,
   });
 }

@@ -20,6 +20,9 @@ import { tryIncludeHiddenBackups } from "../backup/store/backup-store.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { openSourceBackups } from "../restore/open-source-backups.ts";
+import { listReplacedValues } from "../../state/replaced-values-store.ts";
+import { renderSavedValuesSection } from "../restore/keys/render-key-restore.ts";
+import { toSavedValues, type SavedValues } from "../restore/keys/replaced-values.ts";
 import { ALL_PREFIXES } from "../archive/source-cluster.ts";
 import { summarizeArchive, type ArchiveSummary } from "../archive/archive-summary.ts";
 import { toArchiveCheckJson, type ArchiveCheckJson } from "../archive/check-archive.ts";
@@ -57,6 +60,8 @@ export interface BackupListJson extends BackupCatalogJson {
   others: ForeignBackupsJson[];
   /** The AOF archives of other clusters. */
   otherArchives: ArchiveJson;
+  /** The values that key restores and undos have replaced, newest first. Null with `--skip-hidden`. */
+  savedValues: SavedValues[] | null;
   /** The nodes whose safety copies are unknown. Null with `--skip-hidden`. */
   unreadableNodes: SafetyCopyCatalog["unknown"] | null;
 }
@@ -91,6 +96,8 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   ]);
   // The supervisor and the console poll with --skip-hidden, and listing copies runs commands in each container.
   const safetyCopies = options.skipHidden === true || !hasNodes ? null : await readSafetyCopyCatalog(ctx);
+  const savedValues =
+    safetyCopies === null ? null : (await listReplacedValues(ctx.runtime.store)).map(toSavedValues);
   const now = ctx.clock.now();
   const summary = summarizeArchive(chains, ctx.topology.backup.archiveRetentionMs, now);
   if (options.json)
@@ -105,6 +112,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
       otherArchives: toArchiveJson(owner, otherChains),
       unreadable: [...unreadable, ...archive.unreadable],
       safetyCopies: safetyCopies?.copies.map(toSafetyCopyJson) ?? null,
+      savedValues,
       unreadableNodes: safetyCopies?.unknown ?? null,
     } satisfies BackupListJson);
   else {
@@ -126,7 +134,8 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         renderForeignBackupsSection(foreignBackups, now) +
         renderRestorableTimeRanges(owner, otherChains, "in the archives of other clusters") +
         renderArchiveCheck(check) +
-        (safetyCopies === null ? "" : renderSafetyCopiesSection(safetyCopies, now, io.colors)),
+        (safetyCopies === null ? "" : renderSafetyCopiesSection(safetyCopies, now, io.colors)) +
+        renderSavedValuesSection(savedValues ?? []),
     );
     if (hiddenBackups.length > 0)
       io.log(

@@ -32,6 +32,8 @@ import {
   selectSharedDataLoadingSettings,
   selectAofCommandRenames,
 } from "../backup/verification/load-settings.ts";
+import { REPLACED_VALUES_ID_PATTERN } from "../../cluster/safety-copy-id.ts";
+import { fetchReplacedValues } from "./keys/replaced-values.ts";
 import { findSourceBackup } from "./open-source-backups.ts";
 import { isRestorePath, type FetchedRdb, type RestoreSourceRequest } from "./restore-source.ts";
 import { formatLocalHostSuffix } from "../../config/topology.ts";
@@ -51,6 +53,11 @@ export async function fetchRestoreRdb(request: RestoreSourceRequest): Promise<Fe
   const time = parseRestoreTime(request.source);
   if (time !== null) return fetchFromArchive(request, time);
   if (isSafetyCopyId(request.source)) return fetchFromSafetyCopy(request);
+  if (REPLACED_VALUES_ID_PATTERN.test(request.source)) {
+    const { source } = request;
+    const path = await fetchReplacedValues(request.sourceCtx ?? request.ctx, source, request);
+    return { source, storeLocation: null, rdb: await convertToRdb(request, path), manifest: null };
+  }
   if (!isRestorePath(request.source)) return fetchFromBackup(request);
   const path = resolve(request.cwd, request.source);
   return { source: path, storeLocation: null, rdb: await convertToRdb(request, path), manifest: null };

@@ -2,6 +2,12 @@ import { createRefusalError, describeError, VedetteError } from "../../../base/e
 import { advise, vedette } from "../../../base/remedy.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
+import { REPLACED_VALUES_ID_PATTERN } from "../../../cluster/safety-copy-id.ts";
+import {
+  deleteReplacedValues,
+  requireReplacedValues,
+  type ReplacedValues,
+} from "../../../state/replaced-values-store.ts";
 import { deleteSafetyCopy } from "../../safety-copies/stored-copies.ts";
 import {
   toBackupListJson,
@@ -38,19 +44,25 @@ interface DeletedBackupsJson {
   /** The backups that were only hidden by a delete marker. */
   hidden: BackupSummaryJson[];
   safetyCopies: SafetyCopyJson[];
+  /** The IDs of the deleted values that a key restore or an undo had saved. */
+  savedValues: string[];
 }
 
 /** Implements `vedette backup delete`: deletes the given backups and safety copies after confirmation. */
 export const deleteBackupsOperation: Operation<
   DeleteBackupsRequest,
-  { toDelete: BackupManifest[]; copies: CatalogedCopy[] },
-  BackupDeletionResult & { location: string; copies: CatalogedCopy[] },
+  { toDelete: BackupManifest[]; copies: CatalogedCopy[]; saved: ReplacedValues[] },
+  BackupDeletionResult & { location: string; copies: CatalogedCopy[]; saved: ReplacedValues[] },
   Context,
   DeletedBackupsJson
 > = {
   propose: async (ctx, { store, owner, ids, force }) => {
     const copies = await findSafetyCopies(ctx, ids, "deleting safety copies");
-    const backupIds = ids.filter((id) => !isSafetyCopyId(id));
+    const savedIds = ids.filter((id) => REPLACED_VALUES_ID_PATTERN.test(id));
+    const saved = await Promise.all(
+      savedIds.map((id) => requireReplacedValues(ctx.runtime.store, id, "deleting saved values")),
+    );
+    const backupIds = ids.filter((id) => !isSafetyCopyId(id) && !savedIds.includes(id));
     let toDelete: BackupManifest[] = [];
     // Safety copies can be deleted while the store is unreachable.
     if (backupIds.length > 0) {
@@ -62,13 +74,14 @@ export const deleteBackupsOperation: Operation<
     const items = [
       ...(toDelete.length === 0 ? [] : [`${toDelete.length} backup(s) from ${store.location}`]),
       ...copies.map(({ id }) => `the safety copy ${id}`),
+      ...saved.map(({ id }) => `the saved values ${id}`),
     ];
     return {
-      plan: { toDelete, copies },
+      plan: { toDelete, copies, saved },
       question: { text: `Delete ${items.join(" and ")}?`, answer: "yes" },
     };
   },
-  run: async (ctx, { store, owner, force }, { toDelete, copies }) => {
+  run: async (ctx, { store, owner, force }, { toDelete, copies, saved }) => {
     if (!force) await recheckVerifiedBackupRemains(ctx, { store, owner }, toDelete);
     const result = await deleteBackups(ctx, store, toDelete);
     await clearKeyCountBaseline(
@@ -80,12 +93,22 @@ export const deleteBackupsOperation: Operation<
       const cause = `safety copy ${copy.id} deleted`;
       await appendHistory(ctx, { kind: "operation", ok: true, node: copy.node, cause, by: "vedette backup" });
     }
-    return { ...result, location: store.location, copies };
+    for (const entry of saved) {
+      await deleteReplacedValues(ctx.runtime.store, entry);
+      await appendHistory(ctx, {
+        kind: "operation",
+        ok: true,
+        cause: `saved values ${entry.id} deleted`,
+        by: "vedette backup",
+      });
+    }
+    return { ...result, location: store.location, copies, saved };
   },
-  toJson: ({ deleted, hidden, location, copies }) => ({
+  toJson: ({ deleted, hidden, location, copies, saved }) => ({
     ...toBackupListJson(deleted, location),
     hidden: toBackupListJson(hidden, location).backups,
     safetyCopies: copies.map(toSafetyCopyJson),
+    savedValues: saved.map(({ id }) => id),
   }),
 };
 

@@ -6,7 +6,9 @@ import { COPY_MODES, getCopyListName, type CopyMode, type KeyJob } from "./compa
 import {
   BATCH_BYTES,
   BATCH_KEYS,
+  describeMasterKeys,
   describeSourceKeys,
+  getReadableBytes,
   dumpSourceKeys,
   groupBySize,
   MAX_KEY_BYTES,
@@ -22,6 +24,7 @@ import {
   waitForOneReplica,
   type CopyStop,
 } from "./pace-copy.ts";
+import { readMasterValues, type ReplacedValuesWriter } from "./replaced-values.ts";
 
 /** What happened to the keys that a plan selected. The counts add up to that number. */
 export interface KeyCopyOutcome {
@@ -45,6 +48,11 @@ export interface KeyCopyOutcome {
 
 const MAX_LISTED_FAILURES = 10;
 
+export interface CopyJob extends KeyJob {
+  /** Receives each value before the copy replaces it. */
+  saved: ReplacedValuesWriter;
+}
+
 /** Returns the outcome before the first key is copied. */
 export function createEmptyOutcome(remaining: number): KeyCopyOutcome {
   const counts = { created: 0, overwritten: 0, createdByClients: 0, expired: 0, failed: 0 };
@@ -58,7 +66,7 @@ export function createEmptyOutcome(remaining: number): KeyCopyOutcome {
  * @param total the number of listed keys
  */
 export async function copyKeys(
-  job: KeyJob,
+  job: CopyJob,
   master: RedisConnection,
   databases: readonly number[],
   total: number,
@@ -94,7 +102,7 @@ async function* readCopyList({ source }: KeyJob, db: number, mode: CopyMode): As
 }
 
 interface BatchTarget {
-  job: KeyJob;
+  job: CopyJob;
   master: RedisConnection;
   db: number;
   mode: CopyMode;
@@ -116,10 +124,10 @@ async function copyBatch(target: BatchTarget, names: readonly Buffer[]): Promise
       name,
       `it takes ${formatBytes(memoryBytes)}, and the limit is ${formatBytes(MAX_KEY_BYTES)}`,
     );
-  for (const group of groupBySize(
-    keys.filter((key) => key.memoryBytes <= MAX_KEY_BYTES),
-    BATCH_BYTES,
-  )) {
+  const copyable = keys.filter((key) => key.memoryBytes <= MAX_KEY_BYTES);
+  for await (const group of target.mode === "replace"
+    ? saveInGroups(target, copyable)
+    : groupBySize(copyable, BATCH_BYTES)) {
     const payloads = await dumpSourceKeys(
       scratch,
       group.map(({ name }) => name),
@@ -135,6 +143,34 @@ async function copyBatch(target: BatchTarget, names: readonly Buffer[]): Promise
       job.signal.throwIfAborted();
       await writeKeys(target, pending.splice(0, await requireRoom(master, db, pending)));
     }
+  }
+}
+
+/** Yields groups of keys to replace, each after saving the master's values. A value that cannot be saved stays. */
+async function* saveInGroups(target: BatchTarget, keys: readonly StoredKey[]): AsyncGenerator<StoredKey[]> {
+  const { job, master, db } = target;
+  const current = await describeMasterKeys(
+    master,
+    keys.map(({ name }) => name),
+  );
+  const readableBytes = await getReadableBytes(master);
+  const savable = keys.flatMap((key, index) => {
+    const currentBytes = current[index]?.memoryBytes ?? 0;
+    if (currentBytes <= readableBytes) return [{ key, memoryBytes: Math.max(key.memoryBytes, currentBytes) }];
+    const reason = `its current value takes ${formatBytes(currentBytes)}, and the master can send only ${formatBytes(readableBytes)} to save it`;
+    recordFailure(target, key.name, reason);
+    return [];
+  });
+  for (const group of groupBySize(savable, Math.min(readableBytes, BATCH_BYTES))) {
+    const groupKeys = group.map(({ key }) => key);
+    await job.saved.save(
+      db,
+      await readMasterValues(
+        master,
+        groupKeys.map(({ name }) => name),
+      ),
+    );
+    yield groupKeys;
   }
 }
 

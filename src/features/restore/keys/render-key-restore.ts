@@ -2,12 +2,14 @@ import prettyMs from "pretty-ms";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../../base/remedy.ts";
 import { shortenName } from "../../../base/untrusted-names.ts";
-import { formatBytes, pluralize } from "../../../base/units.ts";
+import { formatBytes, formatUtcTime, pluralize } from "../../../base/units.ts";
 import type { Colors } from "../../../terminal/colors.ts";
+import { alignRight, renderTable } from "../../../terminal/table.ts";
 import { KEY_STATES, type KeyState } from "./compare-keys.ts";
 import type { KeyCopyOutcome } from "./copy-keys.ts";
 import { MAX_KEY_BYTES } from "./key-batches.ts";
 import { renderPrefixCounts } from "./key-prefixes.ts";
+import type { SavedValues } from "./replaced-values.ts";
 import {
   countKeysToCopy,
   isKeyRestoreIncomplete,
@@ -105,6 +107,28 @@ export const STOP_ADVICE: Record<NonNullable<KeyCopyOutcome["stopped"]>["cause"]
   error: advise`fix the cause (see ${vedette`status`}), then run the command again`,
 };
 
+/** Renders how to get back the values that a command has replaced. */
+export function renderSavedValues(saved: SavedValues | null): string[] {
+  if (saved === null) return [];
+  const command = formatAdvice(vedette`restore ${saved.id} --keys ${"*"} --overwrite`);
+  return [
+    `the previous values are saved until ${formatUtcTime(Date.parse(saved.expiresAt))}; to get them back, run ${command}`,
+  ];
+}
+
+/** Renders the section of `vedette backup list` about saved values. Returns an empty string if there are none. */
+export function renderSavedValuesSection(entries: readonly SavedValues[]): string {
+  const rows = entries.map(({ id, keys, bytes, expiresAt, cause }) => [
+    id,
+    String(keys),
+    formatBytes(bytes),
+    formatUtcTime(Date.parse(expiresAt)),
+    cause,
+  ]);
+  const headers = ["SAVED VALUES", alignRight("KEYS"), alignRight("SIZE"), "EXPIRES", "REPLACED BY"];
+  return rows.length === 0 ? "" : `\n\n${renderTable(headers, rows).join("\n")}`;
+}
+
 /** Renders what a key restore has copied, and why it left out any other keys. */
 export function renderKeyRestoreResult(result: KeyRestoreResult, colors: Colors): string {
   const { source, master, created, overwritten, failed, failures, stopped, lostWrites, durationMs } = result;
@@ -133,6 +157,7 @@ export function renderKeyRestoreResult(result: KeyRestoreResult, colors: Colors)
           ),
         ]
       : []),
+    ...renderSavedValues(result.savedValues),
     ...describeNotRestored(result).map((line) => colors.yellow(line)),
     ...(stopped === null
       ? []

@@ -25,6 +25,7 @@ import { copyKeys, createEmptyOutcome, type KeyCopyOutcome } from "./copy-keys.t
 import { BATCH_TIMEOUT_MS, readMasterMemory } from "./key-batches.ts";
 import { getUsableBytes } from "./memory-policy.ts";
 import { listMissingDefinitions, type Definitions } from "./missing-definitions.ts";
+import { ReplacedValuesWriter, type SavedValues } from "./replaced-values.ts";
 
 export interface KeyRestoreRequest extends Omit<KeyJob, "onProgress"> {
   /** `total` is 0 when the phase ends. */
@@ -61,6 +62,8 @@ export interface KeyRestoreResult
     KeyCopyOutcome {
   /** Keys that are different or could not be compared, and that were left unchanged without `--overwrite`. */
   kept: number;
+  /** The values that `--overwrite` has replaced, or null if there are none. */
+  savedValues: SavedValues | null;
   /** The duration of the copy. */
   durationMs: number;
 }
@@ -74,12 +77,15 @@ export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, 
     const plan = await planKeyRestore(ctx, request);
     const [total, replaced] = [countKeysToCopy(plan), countKeysToCopy(plan) - plan.missing];
     const warning =
-      replaced === 0 ? "" : ` The current values of ${pluralize(replaced, "key")} will be lost.`;
+      replaced === 0
+        ? ""
+        : ` The current values of ${pluralize(replaced, "key")} will be saved, and then replaced.`;
     const text = `Copy ${pluralize(total, "key")} into ${ctx.topology.name}?${warning}`;
     return { plan, question: total === 0 ? null : { text, answer: "yes" } };
   },
   run: async (ctx, request, plan) => {
     const startedAt = ctx.clock.monotonic();
+    const saved = new ReplacedValuesWriter(ctx, `restore ${plan.source} --overwrite`);
     const outcome =
       countKeysToCopy(plan) === 0
         ? createEmptyOutcome(0)
@@ -87,7 +93,7 @@ export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, 
             ctx,
             "restore --keys",
             "change",
-            () => copyPlannedKeys(ctx, request, plan),
+            () => copyPlannedKeys(ctx, request, plan, saved),
             request.signal,
           );
     const { source, warnings, pattern, master, equal, different, unknown, overwrite, lostWrites } = plan;
@@ -102,6 +108,7 @@ export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, 
       lostWrites,
       kept: overwrite ? 0 : different + unknown,
       ...outcome,
+      savedValues: saved.describe(),
       durationMs,
     };
   },
@@ -185,6 +192,7 @@ async function copyPlannedKeys(
   ctx: Context,
   request: KeyRestoreRequest,
   plan: KeyRestorePlan,
+  saved: ReplacedValuesWriter,
 ): Promise<KeyCopyOutcome> {
   const { action, source } = request;
   const before = withoutOwnOperation(await observeCluster(ctx));
@@ -200,7 +208,7 @@ async function copyPlannedKeys(
   const copied = await withNodeConnection(
     ctx,
     master,
-    (redis) => copyKeys({ ...request, onProgress }, redis, databases, countKeysToCopy(plan)),
+    (redis) => copyKeys({ ...request, onProgress, saved }, redis, databases, countKeysToCopy(plan)),
     stretchTimeout(BATCH_TIMEOUT_MS),
   );
   onProgress(0, 0);
@@ -208,7 +216,7 @@ async function copyPlannedKeys(
   const filter =
     (plan.onlyDatabases === undefined ? "" : ` --db ${plan.onlyDatabases.join(",")}`) +
     (plan.lostWrites === null ? "" : ` --lost-writes ${plan.lostWrites.id}`);
-  const cause = `restore --keys ${plan.pattern}${filter} from ${plan.source}: ${outcome.created} created, ${outcome.overwritten} overwritten`;
+  const cause = `restore --keys ${plan.pattern}${filter} from ${plan.source}: ${outcome.created} created, ${outcome.overwritten} overwritten${saved.formatForHistory()}`;
   const ok = outcome.stopped === null && outcome.failed === 0;
   await appendHistory(ctx, { kind: "operation", ok, cause, by: "vedette restore" });
   return outcome;
