@@ -18,23 +18,11 @@ import { getTaskHardLinkDir } from "../../../src/runtimes/interface/node-data.ts
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { formatTime, getUnixTime, waitForNextSecond } from "../../support/next-second.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
-
-const getUnixTime = () => Math.floor(Date.now() / 1000);
-const formatTime = (time: number) => `${new Date(time * 1000).toISOString().slice(0, 19)}Z`;
-
-/**
- * Waits until the next second starts and returns the one that just ended (Unix time). Recovery has a
- * resolution of one second, so this separates earlier writes from later ones.
- */
-async function waitForNextSecond(): Promise<number> {
-  const now = getUnixTime();
-  await waitFor("the next second", async () => getUnixTime() > now, { timeoutMs: 3_000, intervalMs: 20 });
-  return now;
-}
 
 describe("archiving by the supervisor", () => {
   const shared = useSharedCluster(() =>
