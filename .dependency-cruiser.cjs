@@ -25,6 +25,7 @@ const FEATURES = [
   "archive",
   "restore",
   "recovery",
+  "undo",
   "lost-writes",
   "upgrade",
   "adopt",

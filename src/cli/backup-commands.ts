@@ -64,6 +64,24 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     load: async () => (await import("../features/archive/backup-archive-command.ts")).runBackupArchiveCommand,
   },
   {
+    usage: "backup writes",
+    summary: "count or list the archive's writes, to find when a mistake began and what it wrote",
+    options: [
+      ["--since <time>", "start at this time: 2026-01-31T12:00:03Z, or 1h for an hour ago (default: 10m)"],
+      ["--until <time>", "with --since, end with this second (default: the end of the archive)"],
+      ["--keys <pattern>", "only the writes to keys that match this glob-style pattern"],
+      ["--db <numbers>", "only the writes in these databases, separated by commas"],
+      ["--command <names>", "only these commands, separated by commas"],
+      ["--list", "list each write instead of counting them"],
+      ["--values", "with --list, also show the arguments"],
+      STORE_OPTION,
+      IDENTITY_OPTION,
+      JSON_OPTION,
+    ],
+    runs: IN_CLUSTER_WITH_BACKUPS,
+    load: async () => (await import("../features/undo/writes-command.ts")).runBackupWritesCommand,
+  },
+  {
     usage: "backup show <id>",
     summary: "show the source and contents of a backup (`latest`: the newest verified one)",
     argument: "ID of a backup or safety copy, or `latest`",
@@ -104,7 +122,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "backup delete <ids...>",
     summary: "delete backups or safety copies, except the last verified backup",
-    argument: "IDs of the backups or safety copies to delete",
+    argument: "IDs of the backups, safety copies or saved values to delete",
     options: [["--force", "allow deleting the last verified backup"], STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupDeleteCommand,
@@ -126,17 +144,27 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   },
   {
     usage: "restore [id]",
-    summary: "replace all data with a backup or any RDB file, or copy some of its keys (--keys)",
-    argument: "ID of a backup or safety copy, `latest`, or the path of an RDB file",
+    summary:
+      "replace all data with a backup or any RDB file, copy some of its keys (--keys), or undo writes (--undo)",
+    argument:
+      "ID of a backup, a safety copy or saved values, `latest`, or the path of an RDB file; with --undo, a period FROM..TO",
     common: true,
     options: [
       [
         "--keys <pattern>",
         "copy the missing keys that match this glob-style pattern into the running cluster",
       ],
-      ["--db <numbers>", "with --keys, copy only from these databases, separated by commas"],
+      [
+        "--undo",
+        "with --keys, remove the effects of the matching writes from the second FROM through the second TO, and keep all other writes",
+      ],
+      ["--command <names>", "with --undo, select only these commands, separated by commas"],
+      ["--db <numbers>", "with --keys, select only these databases, separated by commas"],
       ["--lost-writes <id>", "with --keys, copy only the keys of this failover's saved writes"],
-      ["--overwrite", "with --keys, also replace the keys that have another value or TTL"],
+      [
+        "--overwrite",
+        "with --keys, also replace the keys that have another value or TTL, after saving their values",
+      ],
       [
         "--commit",
         "keep the restored data, and turn the old data into a safety copy; this rules out a rollback",
@@ -173,7 +201,11 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     load: async () => {
       const { runRestoreCommand } = await import("../features/restore/restore-command.ts");
       const { readLostKeys } = await import("../features/lost-writes/lost-keys.ts");
-      return (invocation) => runRestoreCommand(invocation, readLostKeys);
+      const { runUndoCommand } = await import("../features/undo/undo-command.ts");
+      return (invocation) =>
+        invocation.options.undo === true
+          ? runUndoCommand(invocation)
+          : runRestoreCommand(invocation, readLostKeys);
     },
   },
 ]);

@@ -38,6 +38,27 @@ describe("AOF manifest parsing", () => {
 describe("AOF scanner", () => {
   const text = `${encodeCommand("SELECT", "0")}#TS:100\r\n${encodeCommand("SET", "a", "x\r\n#TS:999\r\n")}#TS:101\r\n${encodeCommand("DEL", "ü")}`;
 
+  it("passes on the same commands and databases however the input is cut", () => {
+    const bytes = Buffer.from(text + encodeCommand("select", "12") + encodeCommand("SET", "", "$1\r\n"));
+    const scanInChunks = (size: number) => {
+      const commands: unknown[] = [];
+      const scanner = new AofScanner({
+        maxArgBytes: Infinity,
+        onCommand: ({ argv, start, end, time, db }) =>
+          commands.push([argv.map(String), start, end, time, db]),
+      });
+      for (let offset = 0; offset < bytes.length; offset += size)
+        scanner.push(bytes.subarray(offset, offset + size));
+      return [commands, scan(String(bytes), size).db];
+    };
+    const expected = scanInChunks(1);
+    expect(expected).toEqual([
+      expect.arrayContaining([[["SET", "", "$1\r\n"], expect.anything(), bytes.length, 101, 12]]),
+      12,
+    ]);
+    for (let size = 2; size <= bytes.length; size++) expect(scanInChunks(size)).toEqual(expected);
+  });
+
   it.each([1, 2, 3, 7, 1000])("parses input that arrives in chunks of %i bytes", (chunkSize) => {
     const scanner = scan(text + encodeCommand("SET", "b", "2").slice(0, -3), chunkSize);
     expect(scanner).toMatchObject({

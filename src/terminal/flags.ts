@@ -15,7 +15,9 @@ export const FLAGS = [
   "--accept <risks>", // continue despite these named risks, separated by commas
   "--all", // act on every item instead of a selection
   "--apply", // make the changes that the command otherwise only shows
+  "--command <names>", // select the writes of these Redis commands, separated by commas
   "--commit", // give up the previous state, and with it the rollback
+  "--db <numbers>", // select these databases, separated by commas
   "--dry-run", // show the plan, change nothing and take no lock
   "-F, --follow", // stream new entries
   "--force", // skip the command's safeguard: a clean shutdown, or a refusal
@@ -23,6 +25,8 @@ export const FLAGS = [
   "--full", // compare all keys instead of a sample
   "--identity <file>", // the age identity that decrypts backups
   "--json", // print the result as JSON on stdout
+  "--keys <pattern>", // select the keys that match this glob-style pattern
+  "--list", // list the items instead of acting on them or summarizing them
   "-n, --lines <count>", // the number of most recent entries
   "-o, --out <path>", // where to write the command's files
   "--overwrite-revision <number>", // the deployed revision whose changes an outdated file may undo
@@ -31,7 +35,9 @@ export const FLAGS = [
   "--rollback", // return to the state before the operation
   "--since <time>", // a time, or a duration before now
   "--store <location>", // the backup store: a directory or an S3 URL
+  "--undo", // reverse what the command's argument names
   "--user <name>", // a Redis ACL user
+  "--values", // also show the values that were written
   "--wait <duration>", // the longest time to wait for the result
 
   // Used by one command
@@ -45,7 +51,6 @@ export const FLAGS = [
   "-c, --clients <count>",
   "--credentials-from <name>",
   "-d, --data-size <bytes>",
-  "--db <numbers>",
   "--delete",
   "--events",
   "--export <file>",
@@ -64,8 +69,6 @@ export const FLAGS = [
   "--inspect",
   "--into <file>",
   "--keep-expired",
-  "--keys <pattern>",
-  "--list",
   "--lost-writes <id>",
   "--name <name>",
   "--new-password",
@@ -101,9 +104,8 @@ export const FLAGS = [
   "--through <route>",
   "--to <node>",
   "--to-time <time>",
-  "--undo",
+  "--until <time>",
   "--user-unit",
-  "--values",
   "-w, --watch [seconds]",
   "--webhook-file <file>",
 

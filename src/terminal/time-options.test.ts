@@ -59,6 +59,17 @@ describe("forwarding a command from Berlin", () => {
     (since) => expect(addUtcOffsets(["history"], { since })).toEqual({ argv: ["history"], changed: {} }),
   );
 
+  it("adds the offset to both ends of an undo's period, but not to a pattern", () => {
+    const period = "2026-01-31T12:00..2026-01-31T12:05";
+    expect(addUtcOffsets(["restore", "--undo", period, "--keys", period], { undo: true }).argv).toEqual([
+      "restore",
+      "--undo",
+      "2026-01-31T12:00+01:00..2026-01-31T12:05+01:00",
+      "--keys",
+      period,
+    ]);
+  });
+
   it("adds the option before the arguments for redis-cli", () => {
     const { argv } = addUtcOffsets(["restore", "--inspect", "--", "DBSIZE"], { toTime: "2026-01-31T12:00" });
     expect(argv).toEqual(["restore", "--inspect", "--to-time", "2026-01-31T12:00+01:00", "--", "DBSIZE"]);

@@ -8,6 +8,7 @@ const TIME_OPTIONS = [
   ["at", "--at"],
   ["since", "--since"],
   ["toTime", "--to-time"],
+  ["until", "--until"],
 ] as const;
 
 /** Stricter than `Date.parse`, which guesses what zone abbreviations mean. */
@@ -81,15 +82,30 @@ export function addUtcOffsets(
   options: CliOptions,
 ): { argv: string[]; changed: Pick<CliOptions, (typeof TIME_OPTIONS)[number][0]> } {
   const changes = TIME_OPTIONS.flatMap(([name, flag]) => {
-    const text = addMidnightToDate(options[name] ?? "");
-    const local = LOCAL_TIMESTAMP_PATTERN.test(text) ? parseTimestamp(text) : null;
-    return local === null ? [] : [{ name, flag, value: text + formatUtcOffset(local.utcOffsetMinutes) }];
+    const value = addUtcOffset(options[name] ?? "");
+    return value === null ? [] : [{ name, flag, value }];
   });
+  // The period of `restore --undo` is an argument. Only the value of --keys can look like one.
+  const words = argv.map((word, index) =>
+    options.undo === true && word.includes("..") && !word.startsWith("-") && argv[index - 1] !== "--keys"
+      ? word
+          .split("..")
+          .map((time) => addUtcOffset(time) ?? time)
+          .join("..")
+      : word,
+  );
   const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
   return {
-    argv: argv.toSpliced(end, 0, ...changes.flatMap(({ flag, value }) => [flag, value])),
+    argv: words.toSpliced(end, 0, ...changes.flatMap(({ flag, value }) => [flag, value])),
     changed: Object.fromEntries(changes.map(({ name, value }) => [name, value])),
   };
+}
+
+/** Returns a local time with its UTC offset, or null for any other text. */
+function addUtcOffset(time: string): string | null {
+  const text = addMidnightToDate(time);
+  const local = LOCAL_TIMESTAMP_PATTERN.test(text) ? parseTimestamp(text) : null;
+  return local === null ? null : text + formatUtcOffset(local.utcOffsetMinutes);
 }
 
 /** Returns the UTC offset of this process's time zone at a Unix time in ms, in minutes east of UTC. */

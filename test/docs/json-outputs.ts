@@ -91,6 +91,7 @@ import type {
   rollBackRestoreOperation,
 } from "../../src/features/restore/finish-restore.ts";
 import type { PrefixCount } from "../../src/features/restore/keys/key-prefixes.ts";
+import type { SavedValues } from "../../src/features/restore/keys/replaced-values.ts";
 import type { restoreKeysOperation } from "../../src/features/restore/keys/restore-keys.ts";
 import type { restoreOperation } from "../../src/features/restore/restore.ts";
 import type { SafetyCopyJson } from "../../src/features/safety-copies/copy-state.ts";
@@ -98,6 +99,8 @@ import type { AclJson } from "../../src/features/security/acl-command.ts";
 import type { renewCertificatesOperation } from "../../src/features/security/certificate-operations.ts";
 import type { CertificatesJson } from "../../src/features/security/certs-command.ts";
 import type { rotatePasswordOperation } from "../../src/features/security/password-rotation.ts";
+import type { WriteCountsJson, WriteLineJson } from "../../src/features/undo/writes-json.ts";
+import type { undoWritesOperation } from "../../src/features/undo/undo-writes.ts";
 import type { PreflightReport } from "../../src/features/upgrade/preflight/preflight-report.ts";
 import type { PreflightRefusalJson } from "../../src/features/upgrade/preflight/render-preflight.ts";
 import type { upgradeOperation } from "../../src/features/upgrade/upgrade.ts";
@@ -245,6 +248,7 @@ export interface JsonOutputs {
     "backup delete ID": { main: ResultOf<typeof deleteBackupsOperation> };
     "backup import NAME": { main: ResultOf<typeof importBackupsOperation> };
     "backup archive": { main: ArchiveRunJson };
+    "backup writes": { main: WriteCountsJson; "With `--list`, one object per line": WriteLineJson };
     /** The exit code is 0 only if the result is `passed`. */
     "test-restore": { main: RestoreTestOutputJson };
     restore: {
@@ -266,6 +270,13 @@ export interface JsonOutputs {
       "The plan has `source`, `warnings`, `pattern`, `master`, `equal`, `lostWrites`, `notRestored` and": Omit<
         PlanOf<typeof restoreKeysOperation>,
         "source" | "warnings" | "pattern" | "master" | "equal" | "lostWrites" | "notRestored"
+      >;
+    };
+    "restore --undo": {
+      main: ResultOf<typeof undoWritesOperation>;
+      "The plan has the fields from `from` to `skippedKeys`, and": Pick<
+        PlanOf<typeof undoWritesOperation>,
+        "writes" | "unchanged" | "prefixes" | "examples"
       >;
     };
     "lost-writes": { main: LostWritesJson; "With `--apply`": ResultOf<typeof replayLostWritesOperation> };
@@ -320,5 +331,7 @@ export interface JsonOutputs {
     "AOF archive": { main: ArchiveJson };
     /** The keys of one database whose names match a [pattern](docs/guides/top.md#memory). */
     "Key prefix": { main: PrefixCount };
+    /** The values that one undo or key restore has replaced. */
+    "Saved values": { main: SavedValues };
   };
 }

@@ -187,6 +187,7 @@ function assertSingleMode(options: CliOptions): void {
     throw new UsageError(
       "restoring: --from-cluster cannot be combined with --commit, --rollback or --resume",
     );
+  if (options.command !== undefined) throw new UsageError("restoring: --command requires --undo");
   if (beforeFlush === true && options.toTime === undefined)
     throw new UsageError("restoring: --before-flush requires --to-time");
 }

@@ -10,6 +10,7 @@ it("lists each feature once, with the commands that it lacks", () => {
   expect(listImpairedFeatures(["FLUSHALL", "KEYS"])).toEqual(["vedette flush-all (FLUSHALL)"]);
   expect(listImpairedFeatures(["RANDOMKEY", "EVAL"])).toEqual([
     "value comparison in vedette backup (EVAL, RANDOMKEY)",
+    "vedette restore --undo (EVAL)",
     "vedette lost-writes (EVAL)",
   ]);
 });
@@ -25,8 +26,8 @@ const EXCLUDED_FILES =
  * FAILOVER itself, and uses the standard method without it.
  */
 const CONDITIONAL_COMMANDS = ["AUTH", "SAVE", "FAILOVER"];
-/** Commands that a key restore sends only to its scratch server. */
-const SCRATCH_COMMANDS = ["DEL", "LRANGE"];
+/** Commands that a key restore or an undo sends only to its scratch server. */
+const SCRATCH_COMMANDS = ["DEL", "LRANGE", "EVALSHA"];
 
 it("tests every command that the source code sends to data nodes", () => {
   const { topology } = parseTopology("", "/srv/vedette.yaml", "vedette.yaml");

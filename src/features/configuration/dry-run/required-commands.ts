@@ -16,6 +16,19 @@ export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: re
     commands: ["EXISTS k", "MEMORY USAGE k", "PEXPIRETIME k", "DUMP k", "RESTORE k 0 v"],
   },
   { feature: "the check for function libraries in vedette restore --keys", commands: ["FUNCTION LIST"] },
+  {
+    feature: "vedette restore --undo",
+    commands: [
+      "COMMAND",
+      "EVAL x 0",
+      "EXISTS k",
+      "MEMORY USAGE k",
+      "PEXPIRETIME k",
+      "DUMP k",
+      "RESTORE k 0 v",
+      "UNLINK k",
+    ],
+  },
   { feature: "vedette flush-all", commands: ["FLUSHALL"] },
   {
     feature: "vedette lost-writes",

@@ -1,0 +1,125 @@
+import { pollUntil } from "../../base/clock.ts";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
+import { createRefusalError } from "../../base/errors.ts";
+import { advise, vedette, type Advice } from "../../base/remedy.ts";
+import type { Context } from "../../engine/context.ts";
+import { archiveAof } from "../archive/archive-aof.ts";
+import {
+  findAofChainsCoveringTime,
+  formatArchiveTime,
+  getCommandBytes,
+  hasWholeSecond,
+  type ArchiveChain,
+} from "../archive/archive-chain.ts";
+import { readAofChainManifest } from "../archive/chain-store.ts";
+import { listChainSegments, readSegments } from "../archive/read-segments.ts";
+import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
+import type { FetchStoredFileRequest } from "../backup/verification/fetch-rdb.ts";
+import { readOwnChains } from "./own-chains.ts";
+import { findReplayPath, followChains, selectSegmentsAfter, type AofPosition } from "./plan-reading.ts";
+import { formatKeyOptions, type WriteFilter } from "./write-filter.ts";
+
+export interface ArchiveRequest extends BackupRepository, FetchStoredFileRequest {
+  ctx: Context;
+  filter: WriteFilter;
+}
+
+/** How long to wait until the archive has the whole last second of the period, in ms. It is about 2 s behind. */
+const PERIOD_END_TIMEOUT_MS = 10_000;
+
+/** Reads the archive's commands without a gap, from the base file before a period up to the present. */
+export class ArchiveFollower {
+  private position: AofPosition | null = null;
+
+  private constructor(
+    private readonly request: ArchiveRequest,
+    /** The chain whose base file precedes the commands. */
+    readonly firstChain: ArchiveChain,
+    /** The chain that was read last, and those that follow it. */
+    private path: ArchiveChain[],
+    /** What the operator can do instead of the undo. */
+    readonly alternative: Advice,
+  ) {}
+
+  /**
+   * Archives the latest writes, and selects the chains.
+   *
+   * @throws {VedetteError} if the archive cannot be replayed exactly from before the period until now
+   */
+  static async open(request: ArchiveRequest): Promise<ArchiveFollower> {
+    const { ctx, store, signal, action, filter } = request;
+    let activeId = "";
+    const hasPeriod = async (): Promise<boolean> => {
+      const { chain, until } = await archiveAof(ctx, store, signal);
+      activeId = chain;
+      return until >= filter.until + 1_000;
+    };
+    await pollUntil(hasPeriod, { timeoutMs: stretchTimeout(PERIOD_END_TIMEOUT_MS), intervalMs: 500, signal });
+    signal.throwIfAborted();
+    const chains = await readOwnChains(request);
+    const alternative = adviseOnKeyRestore(chains, filter);
+    const path = findReplayPath(chains, filter.from, activeId);
+    const before = formatArchiveTime(filter.from - 1_000);
+    if (path?.[0] === undefined)
+      throw createRefusalError(
+        chains.some((chain) => hasWholeSecond(chain, filter.from - 1_000))
+          ? `${action}: the archive cannot be replayed exactly from ${before} until now, because the archived node has restarted or resynchronized since, or the archive has moved to another node`
+          : `${action}: the archive does not cover ${before}, the second before the period`,
+        alternative,
+      );
+    if (!path.some((chain) => hasWholeSecond(chain, filter.until)))
+      throw createRefusalError(
+        `${action}: the archive has no exact times around ${formatArchiveTime(filter.until)}, because its node was behind the master`,
+        advise`end the period at a time from ${vedette`backup list`}, or ${alternative}`,
+      );
+    return new ArchiveFollower(request, path[0], path, alternative);
+  }
+
+  /** The size of the selected chains' commands. */
+  get commandBytes(): number {
+    return this.path.reduce((sum, chain) => sum + getCommandBytes(chain), 0);
+  }
+
+  /** Archives the latest writes. Returns false if they do not continue the commands that have been read. */
+  async refresh(): Promise<boolean> {
+    const { ctx, store, signal } = this.request;
+    const { chain: activeId } = await archiveAof(ctx, store, signal);
+    const lastId = this.path.at(-1)?.id;
+    const chains =
+      lastId === activeId ? [await readAofChainManifest(store, activeId)] : await readOwnChains(this.request);
+    const readable = chains.filter((chain) => chain !== null);
+    const last = readable.find(({ id }) => id === lastId);
+    const path = last === undefined ? null : followChains(readable, last, activeId);
+    this.path = path ?? this.path;
+    return path !== null;
+  }
+
+  /** Yields the bytes of the commands that have not been read yet. */
+  async *readNewCommands(): AsyncGenerator<Buffer> {
+    const { store, action } = this.request;
+    for (const chain of this.path) {
+      // The manifest has the newest segments, so a short catch-up needs no index page.
+      const isRecent = chain.segments.some(
+        ({ aof, end }) => aof === this.position?.aof && end === this.position.end,
+      );
+      const all = isRecent ? chain.segments : await listChainSegments(store, chain, action);
+      const unread = selectSegmentsAfter(all, this.position);
+      let { skippedBytes } = unread;
+      for await (const chunk of readSegments(this.request, unread.segments)) {
+        if (skippedBytes < chunk.length) yield chunk.subarray(skippedBytes);
+        skippedBytes = Math.max(0, skippedBytes - chunk.length);
+      }
+      this.position = unread.segments.at(-1) ?? this.position;
+    }
+  }
+}
+
+function adviseOnKeyRestore(chains: readonly ArchiveChain[], filter: WriteFilter): Advice {
+  const before = filter.from - 1_000;
+  const keys = formatKeyOptions(filter);
+  const restore =
+    findAofChainsCoveringTime(chains, before).length > 0
+      ? vedette`restore --to-time ${formatArchiveTime(before)} ${keys}`
+      : advise`${vedette`restore ID ${keys}`} with an earlier backup from ${vedette`backup list`}`;
+  return advise`run ${restore} to copy the missing keys back; --overwrite also replaces the changed keys, without their later writes`;
+}
