@@ -103,7 +103,10 @@ async function copyWithRedisCli(cluster: ManagedCluster): Promise<{ ms: number; 
 }
 
 /** Runs a Vedette command and returns its stdout and the peak memory of its process (MB). */
-async function runWithPeakMemory(cwd: string, args: string[]): Promise<{ out: string; peakMb: number }> {
+export async function runWithPeakMemory(
+  cwd: string,
+  args: string[],
+): Promise<{ out: string; peakMb: number }> {
   const child = spawn(process.execPath, [CLI_PATH, ...args], { cwd, stdio: ["ignore", "pipe", "inherit"] });
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));

@@ -39,6 +39,7 @@ import { benchSupervisor } from "./supervisor.ts";
 import { benchSwitchover } from "./switchover.ts";
 import { benchThroughput } from "./throughput.ts";
 import { benchTls } from "./tls.ts";
+import { benchUndo } from "./undo.ts";
 import { benchUpAndDown } from "./up.ts";
 import { benchStall } from "./stall.ts";
 import { benchStaleMasterWrites } from "./stale-master-writes.ts";
@@ -77,6 +78,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   workload: benchWorkload,
   "key-census": benchKeyCensus,
   restore: benchRestore,
+  undo: benchUndo,
   scale: benchScale,
   kubernetes: benchKubernetes,
   hosts: benchHosts,
@@ -205,7 +207,7 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
   log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
   log("       the benchmarks hosts-* also take [--data-mb N]... [--minutes N]");
   log(
-    "       the benchmarks workload and archive also take [--data-mb N] [--minutes N] [--write-mb N] [--clients N]",
+    "       the benchmarks workload, archive and undo also take [--data-mb N] [--minutes N] [--write-mb N] [--clients N]",
   );
   log("       the benchmark restore also takes [--data-mb N] [--write-mb N] [--clients N]");
   log("       npm run bench -- --chart RESULTS.json");
