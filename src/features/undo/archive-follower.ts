@@ -1,6 +1,6 @@
 import { pollUntil } from "../../base/clock.ts";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
-import { createRefusalError } from "../../base/errors.ts";
+import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";
 import { archiveAof } from "../archive/archive-aof.ts";
@@ -80,8 +80,8 @@ export class ArchiveFollower {
     return this.path.reduce((sum, chain) => sum + getCommandBytes(chain), 0);
   }
 
-  /** Archives the latest writes. Returns false if they do not continue the commands that have been read. */
-  async refresh(): Promise<boolean> {
+  /** Archives the latest writes. Throws if they do not continue the commands that have been read. */
+  async refresh(): Promise<void> {
     const { ctx, store, signal } = this.request;
     const { chain: activeId } = await archiveAof(ctx, store, signal);
     const lastId = this.path.at(-1)?.id;
@@ -90,8 +90,9 @@ export class ArchiveFollower {
     const readable = chains.filter((chain) => chain !== null);
     const last = readable.find(({ id }) => id === lastId);
     const path = last === undefined ? null : followChains(readable, last, activeId);
-    this.path = path ?? this.path;
-    return path !== null;
+    if (path === null)
+      throw new VedetteError("the archive has started a new chain that does not continue the replayed one");
+    this.path = path;
   }
 
   /** Yields the bytes of the commands that have not been read yet. */

@@ -67,9 +67,9 @@ export class Replay {
     for await (const _ of this.scanNewCommands(encoder)) yield encoder.take();
   }
 
-  /** Archives the latest writes, and applies those that concern the tracked keys. Returns false if the archive has a gap. */
-  async catchUp(scratch: RedisConnection): Promise<boolean> {
-    if (!(await this.follower.refresh())) return false;
+  /** Archives the latest writes, and applies those that concern the tracked keys. Throws if the archive has a gap. */
+  async catchUp(scratch: RedisConnection): Promise<void> {
+    await this.follower.refresh();
     const commands: RedisCommand[] = [];
     const sink: ReplaySink = {
       call: (call) => commands.push(this.toCommand(call)),
@@ -84,7 +84,6 @@ export class Replay {
       const error = replies.find((reply, index) => reply instanceof Error && sent[index]?.[0] === "EVALSHA");
       if (error !== undefined) throw error;
     }
-    return true;
   }
 
   /** Runs an operation of the replay script. */

@@ -1,3 +1,4 @@
+import type { Clock } from "../../base/clock.ts";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pluralize } from "../../base/units.ts";
 import type { NodeId } from "../../config/topology.ts";
@@ -79,6 +80,8 @@ export interface UndoResult extends UndoSelection, KeyChanges, SkippedKeys {
 const MAX_EXAMPLES = 3;
 /** How often to try a key that clients keep writing. Each attempt archives the latest writes first. */
 const MAX_ATTEMPTS = 6;
+/** Comparing values misses writes that end at the same value, such as a cart that is filled and deleted. The archive has them. */
+const CATCH_UP_INTERVAL_MS = 5_000;
 
 const countChanges = ({ created, replaced, deleted }: KeyChanges): number => created + replaced + deleted;
 
@@ -145,11 +148,11 @@ async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): P
       try {
         const replicaCount = await countOnlineReplicas(redis);
         const job = { ...loaded, master: redis, hasReplicas: replicaCount > 0, saved, outcome, signal };
-        const stop = await replaceAllKeys(job, () =>
+        await replaceAllKeys(job, ctx.clock, () =>
           request.onProgress(countChanges(outcome), countChanges(plan)),
         );
         await waitForAllReplicas(redis, replicaCount);
-        return stop;
+        return null;
       } catch (error) {
         redis.abort(); // a batch that has timed out must not arrive later
         return describeStop(error, signal);
@@ -172,26 +175,26 @@ async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): P
 }
 
 /** Tries every tracked key, and then again those that clients have written in the meantime. */
-async function replaceAllKeys(job: ReplaceJob, onBatch: () => void): Promise<CopyStop | null> {
+async function replaceAllKeys(job: ReplaceJob, clock: Clock, onBatch: () => void): Promise<void> {
   let changed: TrackedKey[] = [];
   for (let attempt = 1; attempt === 1 || (changed.length > 0 && attempt <= MAX_ATTEMPTS); attempt++) {
-    if (!(await job.replay.catchUp(job.scratch)))
-      return {
-        cause: "error",
-        message: "the archive has started a new chain that does not continue the replayed one",
-      };
+    await job.replay.catchUp(job.scratch);
+    let caughtUpAt = clock.monotonic();
     const batches = attempt === 1 ? listTrackedKeys(job) : inspectAgain(job, changed);
     changed = [];
     for await (const keys of batches) {
+      job.signal.throwIfAborted();
       for (const key of keys)
         if (key.state !== "pending" && key.state !== "same") skipKey(job.outcome, key, key.state);
       const pending = keys.filter(({ state }) => state === "pending");
       if (pending[0] !== undefined) changed.push(...(await replaceKeys(job, pending[0].db, pending)));
       onBatch();
+      if (clock.monotonic() - caughtUpAt < CATCH_UP_INTERVAL_MS) continue;
+      await job.replay.catchUp(job.scratch);
+      caughtUpAt = clock.monotonic();
     }
   }
   for (const key of changed) skipKey(job.outcome, key, "changing");
-  return null;
 }
 
 async function* inspectAgain(
