@@ -163,7 +163,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--lost-writes <id>", "with --keys, copy only the keys of this failover's saved writes"],
       [
         "--overwrite",
-        "with --keys, also replace the keys that have another value or TTL, after saving their values",
+        "with --keys, also replace the keys that have another value or TTL, after saving their values; with --undo, those that an earlier repair has replaced",
       ],
       [
         "--commit",

@@ -3,6 +3,7 @@ import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";
+import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import { archiveAof } from "../archive/archive-aof.ts";
 import {
   findAofChainsCoveringTime,
@@ -22,10 +23,12 @@ import { formatKeyOptions, type WriteFilter } from "./write-filter.ts";
 export interface ArchiveRequest extends BackupRepository, FetchStoredFileRequest {
   ctx: Context;
   filter: WriteFilter;
+  /** A dry run archives nothing, so it ends with the writes that the archive already has. */
+  isDryRun: boolean;
 }
 
-/** How long to wait until the archive has the whole last second of the period, in ms. It is about 2 s behind. */
-const PERIOD_END_TIMEOUT_MS = 10_000;
+/** How long to wait until the archive has the whole last second of the period, in ms. A dry run waits for the supervisor. */
+const PERIOD_END_TIMEOUT_MS = 15_000;
 
 /** Reads the archive's commands without a gap, from the base file before a period up to the present. */
 export class ArchiveFollower {
@@ -47,15 +50,8 @@ export class ArchiveFollower {
    * @throws {VedetteError} if the archive cannot be replayed exactly from before the period until now
    */
   static async open(request: ArchiveRequest): Promise<ArchiveFollower> {
-    const { ctx, store, signal, action, filter } = request;
-    let activeId = "";
-    const hasPeriod = async (): Promise<boolean> => {
-      const { chain, until } = await archiveAof(ctx, store, signal);
-      activeId = chain;
-      return until >= filter.until + 1_000;
-    };
-    await pollUntil(hasPeriod, { timeoutMs: stretchTimeout(PERIOD_END_TIMEOUT_MS), intervalMs: 500, signal });
-    signal.throwIfAborted();
+    const { action, filter } = request;
+    const activeId = await waitForPeriod(request);
     const chains = await readOwnChains(request);
     const alternative = adviseOnKeyRestore(chains, filter);
     const path = findReplayPath(chains, filter.from, activeId);
@@ -113,6 +109,30 @@ export class ArchiveFollower {
       this.position = unread.segments.at(-1) ?? this.position;
     }
   }
+}
+
+/** Returns the ID of the active chain, once the archive has the period's last second. */
+async function waitForPeriod({
+  ctx,
+  store,
+  signal,
+  action,
+  filter,
+  isDryRun,
+}: ArchiveRequest): Promise<string> {
+  const findChain = async (): Promise<string | null> => {
+    if (!isDryRun) await archiveAof(ctx, store, signal);
+    const record = await ctx.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
+    return (record?.restorableUntil ?? 0) >= filter.until + 1_000 ? (record?.chain ?? null) : null;
+  };
+  const timeoutMs = stretchTimeout(PERIOD_END_TIMEOUT_MS);
+  const activeId = await pollUntil(findChain, { timeoutMs, intervalMs: 500, signal });
+  signal.throwIfAborted();
+  if (activeId !== null) return activeId;
+  throw createRefusalError(
+    `${action}: the archive does not have all writes of ${formatArchiveTime(filter.until)} yet`,
+    advise`run ${vedette`backup archive`} and then the command again, or end the period earlier`,
+  );
 }
 
 function adviseOnKeyRestore(chains: readonly ArchiveChain[], filter: WriteFilter): Advice {

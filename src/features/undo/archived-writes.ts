@@ -98,11 +98,19 @@ export function getWriteKeys({ name, info, db, command: { argv } }: ArchivedWrit
     : { written: toRefs(keys), read: [] };
 }
 
+/** Returns true for a write that a key restore or an undo may have made. An undo names a key twice to mark its deletion. */
+export function isRepair({ name, command: { argv } }: ArchivedWrite): boolean {
+  const [, key, repeated] = argv;
+  return (
+    name === "restore" ||
+    (name === "unlink" && argv.length === 3 && repeated !== undefined && key?.equals(repeated) === true)
+  );
+}
+
 /** Returns true if a write sets or deletes each of its keys, whatever they held before. */
 export function replacesWholeKeys({ name, command: { argv } }: ArchivedWrite): boolean {
   const hasOnlyOptions = (first: number, options: RegExp): boolean =>
     argv.slice(first).every((arg) => options.test(String(arg)));
   if (name === "set") return hasOnlyOptions(3, /^(?:pxat|\d+)$/i);
-  if (name === "restore") return argv.slice(4).some((arg) => /^replace$/i.test(String(arg)));
   return name === "del" || name === "unlink" || name === "mset";
 }

@@ -21,6 +21,8 @@ const SKIP_REASONS: Record<SkipReason, string> = {
   ttl: "their earlier TTL has passed, or they have field TTLs and later writes",
   expired: "a TTL from the selected writes has deleted them; extend the period to include those deletions",
   copied: "a later command moved or copied data between them and other keys",
+  restored:
+    "a key restore or another undo has given them another value since; add --overwrite to disregard that repair",
   changing: "clients keep writing them; repeat the command while those clients pause",
   large: `they exceed ${formatBytes(MAX_KEY_BYTES)}, or the master has too little free memory to send them`,
   rejected: "the master cannot load their earlier value",
@@ -43,7 +45,7 @@ export function renderUndoPlan(plan: UndoPlan, colors: Colors): string {
     "Without them, but with all other writes:",
     ...renderCounts([
       ...listChanges(plan, ["will come back", "will get another value or TTL", "will be deleted"]),
-      [unchanged, "will stay, because the result is the same"],
+      [unchanged, "will stay, because later writes have replaced them or the result is the same"],
     ]),
     ...renderSkippedKeys(plan, "will be left alone", colors),
     ...(prefixes.length === 0
@@ -78,6 +80,7 @@ export function renderUndoResult(result: UndoResult, colors: Colors): string {
     result.pattern,
     ...(result.databases === null ? [] : ["--db", result.databases.join(",")]),
     ...(result.commands === null ? [] : ["--command", result.commands.join(",")]),
+    ...(result.overwrite ? ["--overwrite"] : []),
   ];
   return [
     isUndoIncomplete(result) ? colors.red(`incomplete: ${headline}`) : colors.green(headline),

@@ -43,7 +43,8 @@ export interface ReplaceJob extends LoadedReplay {
 /**
  * Replaces or deletes each key if it still has the expected value and expiry time. `ARGV` has four values for each key: the
  * SHA-1 of its expected payload, its expected expiry time, and its new payload and expiry time. An empty string means no
- * payload. Returns 1 for a changed key, 0 for one that differs, and -1 for a payload that the server cannot load.
+ * payload. Returns 1 for a changed key, 0 for one that differs, and -1 for a payload that the server cannot load. See `isRepair`
+ * for the repeated key.
  */
 const COMPARE_AND_SET_SCRIPT = `
 local replies = {}
@@ -52,7 +53,7 @@ for i, key in ipairs(KEYS) do
   local payload = redis.call('DUMP', key)
   replies[i] = 0
   if (payload and redis.sha1hex(payload) or '') == digest and redis.call('PEXPIRETIME', key) == tonumber(expiry) then
-    local reply = newPayload == '' and redis.call('UNLINK', key)
+    local reply = newPayload == '' and redis.call('UNLINK', key, key)
       or redis.pcall('RESTORE', key, newExpiry, newPayload, 'ABSTTL', 'REPLACE')
     local failure = type(reply) == 'table' and reply.err
     if failure and string.sub(failure, 1, 4) ~= 'ERR ' then return reply end

@@ -6,6 +6,7 @@ import { formatArchiveTime } from "../archive/archive-chain.ts";
 import {
   getWriteKeys,
   isFlush,
+  isRepair,
   replacesWholeKeys,
   type ArchivedWrite,
   type KeyRef,
@@ -126,6 +127,7 @@ export class ReplayPlanner {
     const endOfSecond = time + 1_000;
     if (read === null)
       sink.call(["doubt", db, "copied" satisfies Doubt, ...written.map((key) => this.track(key))]);
+    else if (isRepair(write)) sink.call(["repair", db, first.name]);
     else if (replacesWholeKeys(write)) {
       // The master writes the expiry of a key as a deletion.
       const mayBeExpiry = keys.length === 1 && (name === "del" || name === "unlink");

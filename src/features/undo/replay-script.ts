@@ -6,8 +6,9 @@
  * - `ttl`: its earlier TTL has passed, or it has field TTLs and later writes.
  * - `expired`: a TTL from the selected writes has deleted it since.
  * - `copied`: a later command moved or copied data between it and another key.
+ * - `restored`: a key restore or another undo has given it another value since.
  */
-export type Doubt = "partial" | "failed" | "ttl" | "expired" | "copied";
+export type Doubt = "partial" | "failed" | "ttl" | "expired" | "copied" | "restored";
 
 /** `pending` if the key has another value without the selected writes. `same` if it has not, or has been replaced. */
 export type KeyState = "pending" | "same" | Doubt;
@@ -75,6 +76,7 @@ end
 local function fork(key, isFlushed)
   note('SREM', 'checked', key)
   if getState(key) ~= 'same' then return end
+  note('SREM', 'repaired', key)
   noteExpiry(key, actual('PEXPIRETIME', key))
   use(db)
   local target = db + ${databaseCount}
@@ -137,6 +139,9 @@ function operations.write()
   if string.find(name, '^h.*ex') then note('SREM', 'checked', key) end
 end
 
+-- Argument: a key. An earlier attempt to repair it follows, which only the first database gets.
+function operations.repair() if getState(ARGV[3]) == 'pending' then note('SADD', 'repaired', ARGV[3]) end end
+
 -- Arguments: the end of the write's second if the write may be an expiry, or else 0; and the keys that it replaces.
 function operations.replace()
   local time = tonumber(ARGV[3])
@@ -158,7 +163,7 @@ end
 function operations.flush()
   if ARGV[3] == 'apply' then
     undone('FLUSHDB')
-    for _, name in ipairs({'state', 'keys', 'expiry', 'checked'}) do note('DEL', name) end
+    for _, name in ipairs({'state', 'keys', 'expiry', 'checked', 'repaired'}) do note('DEL', name) end
   else
     local cursor = '0'
     repeat
@@ -172,7 +177,7 @@ function operations.flush()
   actual('FLUSHDB')
 end
 
--- Arguments: keys. Returns their states, and for a pending key whether it exists on each side, and its memory.
+-- Arguments: keys. Returns each one's state, its expiry time on each side, its memory, and whether it was repaired.
 function operations.inspect()
   local replies = {}
   for i = 3, #ARGV do
@@ -182,7 +187,7 @@ function operations.inspect()
     if state == 'pending' and now == later and actual('DUMP', key) == undone('DUMP', key) then
       state = setState(key, 'same')
     end
-    replies[i - 2] = {state, now, later, undone('MEMORY', 'USAGE', key, 'SAMPLES', 0) or 0}
+    replies[i - 2] = {state, now, later, undone('MEMORY', 'USAGE', key, 'SAMPLES', 0) or 0, note('SISMEMBER', 'repaired', key)}
   end
   return replies
 end

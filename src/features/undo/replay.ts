@@ -26,6 +26,8 @@ export interface ReplayRequest extends ArchiveRequest {
   table: RedisCommandTable;
   /** A private directory for the temporary server. */
   dir: string;
+  /** True to change keys although a key restore or another undo has replaced them since. */
+  overwrite: boolean;
   onPhase: (phase: "reading" | "loading") => void;
 }
 
@@ -144,7 +146,7 @@ class AofEncoder implements ReplaySink {
 }
 
 /** A replay whose server has loaded the archive. */
-export interface LoadedReplay {
+export interface LoadedReplay extends Pick<ReplayRequest, "overwrite"> {
   replay: Replay;
   scratch: RedisConnection;
   release: Release;
@@ -192,6 +194,6 @@ export async function withReplay<T>(
         { next: follower.alternative },
       );
     await scratch.call("CONFIG", "SET", "replica-read-only", "no", "appendonly", "no");
-    return use({ replay, scratch, release: getServerInfo(info) });
+    return use({ replay, scratch, release: getServerInfo(info), overwrite: request.overwrite });
   });
 }

@@ -1,5 +1,6 @@
 import { escapeKeyName, escapeName } from "../../base/untrusted-names.ts";
-import { BATCH_KEYS } from "../restore/keys/key-batches.ts";
+import { comparePayloads } from "../restore/keys/compare-values.ts";
+import { BATCH_BYTES, BATCH_KEYS, groupBySize } from "../restore/keys/key-batches.ts";
 import type { KeyRef } from "./archived-writes.ts";
 import type { LoadedReplay } from "./replay.ts";
 import type { Doubt, KeyState } from "./replay-script.ts";
@@ -20,12 +21,17 @@ export interface TrackedKey extends KeyRef {
 
 /** Returns the present state of tracked keys in one database. */
 export async function inspectKeys(
-  { replay, scratch }: LoadedReplay,
+  loaded: LoadedReplay,
   db: number,
   names: readonly Buffer[],
 ): Promise<TrackedKey[]> {
-  const replies = await replay.call<[Buffer, number, number, number][]>(scratch, ["inspect", db, ...names]);
-  return replies.map(([state, expiresAt, undoneExpiresAt, memoryBytes], index) => ({
+  const { replay, scratch } = loaded;
+  const replies = await replay.call<[Buffer, number, number, number, number][]>(scratch, [
+    "inspect",
+    db,
+    ...names,
+  ]);
+  const keys = replies.map(([state, expiresAt, undoneExpiresAt, memoryBytes], index) => ({
     db,
     name: names[index] ?? Buffer.alloc(0),
     state: String(state) as KeyState,
@@ -33,6 +39,33 @@ export async function inspectKeys(
     undoneExpiresAt,
     memoryBytes,
   }));
+  const repaired = keys.filter(({ state }, index) => state === "pending" && replies[index]?.[4] === 1);
+  for (const group of groupBySize(repaired, BATCH_BYTES)) await judgeRepairs(loaded, db, group);
+  return keys;
+}
+
+/**
+ * Sets the state of keys that a key restore or an undo has replaced since the selected writes. A different value may be an
+ * incomplete repair of those writes, or the repair of other damage, so only the operator can decide.
+ */
+async function judgeRepairs(
+  { replay, scratch, overwrite }: LoadedReplay,
+  db: number,
+  keys: readonly TrackedKey[],
+): Promise<void> {
+  const names = keys.map(({ name }) => name);
+  const undone = await replay.call<[Buffer | null, number][]>(scratch, ["dump", db, ...names]);
+  await scratch.call("SELECT", db);
+  const source = { scratch, workDb: replay.layout.workDb };
+  const comparisons = await comparePayloads(
+    source,
+    db,
+    names,
+    undone.map(([payload]) => payload),
+  );
+  for (const [index, key] of keys.entries())
+    if (comparisons[index] === "equal" && key.expiresAt === key.undoneExpiresAt) key.state = "same";
+    else if (!overwrite) key.state = "restored";
 }
 
 /** Yields all tracked keys, in batches of one database. The server holds their list, because there can be millions. */
@@ -57,6 +90,7 @@ export interface SkippedKeys {
    * Their number for each reason. `partial`: a transaction or command is only partly selected. `failed`: a later command
    * fails on the earlier value. `ttl`: the earlier TTL has passed, or a hash with field TTLs has later writes. `expired`: a
    * TTL from the selected writes has deleted the key. `copied`: a later command moved or copied data between keys.
+   * `restored`: a key restore or another undo has given the key another value since.
    * `changing`: the master's value kept differing from the archive's. `large`: the key is too large to copy. `rejected`:
    * the master cannot load the value.
    */

@@ -37,7 +37,6 @@ const OTHER_OPTIONS = {
   "--keep-expired": "keepExpired",
   "--lost-writes": "lostWrites",
   "--node": "node",
-  "--overwrite": "overwrite",
   "--resume": "resume",
   "--rollback": "rollback",
   "--store": "store",
@@ -47,13 +46,14 @@ const OTHER_OPTIONS = {
 /** Implements `vedette restore --undo FROM..TO`. Returns 1 if an affected key remains unchanged. */
 export async function runUndoCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
+  const { overwrite = false, dryRun: isDryRun = false } = options;
   const filter = parseUndoOptions(args[0], options, Date.now());
   const action = `undoing the writes of ${formatArchiveTime(filter.from)}..${formatArchiveTime(filter.until)}`;
   const { ctx, store, owner } = await openBackupContext(io, options);
   if (!ctx.topology.backup.pointInTime) throw createNoArchiveError(action, filter);
   const identities = readAgeIdentities(ctx.topology, options.identity ?? null);
   // Check now, because the replay may take an hour.
-  if (options.dryRun !== true) await assertHostsAvailable(ctx, action, []);
+  if (!isDryRun) await assertHostsAvailable(ctx, action, []);
   requireKeyRestoreMaster(ctx, await observeCluster(ctx), action);
   const table = await fetchCommandTable(ctx, action);
   assertKnownCommands(filter, table);
@@ -71,11 +71,24 @@ export async function runUndoCommand(invocation: Invocation): Promise<number> {
     hasFailed: isUndoIncomplete,
     aroundPrompt: lock.aroundPrompt,
   };
-  if (options.dryRun !== true) await lock.acquire();
+  if (!isDryRun) await lock.acquire();
   try {
     return await withUnlockedTempDir(ctx.topology, (dir) =>
       withReplay(
-        { ctx, store, owner, identities, filter, table, dir, action, signal, onPhase: showProgress },
+        {
+          ctx,
+          store,
+          owner,
+          identities,
+          filter,
+          table,
+          dir,
+          action,
+          signal,
+          overwrite,
+          isDryRun,
+          onPhase: showProgress,
+        },
         (loaded) =>
           runOperationInCli(
             invocation,

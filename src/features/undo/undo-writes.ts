@@ -55,6 +55,8 @@ interface UndoSelection {
   databases: readonly number[] | null;
   /** The values of `--command`, or null for all. */
   commands: readonly string[] | null;
+  /** True with `--overwrite`. */
+  overwrite: boolean;
 }
 
 export interface UndoPlan extends UndoSelection, KeyChanges, SkippedKeys {
@@ -91,7 +93,7 @@ export const isUndoIncomplete = ({ skipped, stopped }: UndoResult): boolean =>
 
 /**
  * Gives each key the value that it would have without the selected writes. It records no progress: its own writes are in
- * the archive and replace whole keys, so a second run finds those keys unchanged.
+ * the archive, so a second run finds that those keys already have that value.
  */
 export const undoWritesOperation: Operation<UndoRequest, UndoPlan, UndoResult> = {
   propose: async (ctx, request) => {
@@ -104,17 +106,20 @@ export const undoWritesOperation: Operation<UndoRequest, UndoPlan, UndoResult> =
     withLease(ctx, "restore --undo", "change", () => undoWrites(ctx, request, plan), request.signal),
 };
 
-function describeSelection({ from, until, pattern, databases, commands }: WriteFilter): UndoSelection {
+function describeSelection({ filter, loaded }: UndoRequest): UndoSelection {
+  const { from, until, pattern, databases, commands } = filter;
   return {
     from: formatArchiveTime(from),
     until: formatArchiveTime(until),
     pattern: String(pattern),
     databases,
     commands,
+    overwrite: loaded.overwrite,
   };
 }
 
-async function planUndo({ loaded, filter, signal }: UndoRequest): Promise<UndoPlan> {
+async function planUndo(request: UndoRequest): Promise<UndoPlan> {
+  const { loaded, signal } = request;
   const counts = { created: 0, replaced: 0, deleted: 0, unchanged: 0, ...createSkippedKeys() };
   const prefixes = new PrefixCounter();
   const examples: KeyExample[] = [];
@@ -130,11 +135,11 @@ async function planUndo({ loaded, filter, signal }: UndoRequest): Promise<UndoPl
     }
   }
   const writes = loaded.replay.planner.selectedWrites.list().map(toWriteGroupJson);
-  return { ...describeSelection(filter), writes, ...counts, prefixes: prefixes.list(), examples };
+  return { ...describeSelection(request), writes, ...counts, prefixes: prefixes.list(), examples };
 }
 
 async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): Promise<UndoResult> {
-  const { loaded, filter, action, signal } = request;
+  const { loaded, action, signal } = request;
   const startedAt = ctx.clock.monotonic();
   const snapshot = withoutOwnOperation(await observeCluster(ctx));
   const master = requireKeyRestoreMaster(ctx, snapshot, action);
@@ -162,7 +167,7 @@ async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): P
   );
   request.onProgress(0, 0);
   const result = {
-    ...describeSelection(filter),
+    ...describeSelection(request),
     master,
     ...outcome,
     savedValues: saved.describe(),

@@ -71,6 +71,7 @@ it("finds and undoes a bad deploy with the commands of the guide, and keeps all 
   });
   await sendEach(900, (i) => ["HSET", `cart:${i}`, "mug", 3]);
   await sendEach(20, (i) => ["SET", `price:${i}`, "edited"]);
+  await redis.call("WAIT", 1, 10_000);
 
   const section = readRepoFile("docs/guides/recovery.md")
     .split(/^#+ /m)
@@ -229,6 +230,21 @@ it("leaves the doubtful keys alone, lists them with their reasons, and exits wit
   ]);
 });
 
+it("lists the keys that a too narrow undo has replaced, and repairs them with --overwrite", async () => {
+  const fields = Array.from({ length: 600 }, (_, i) => [`field${i}`, i]).flat();
+  await send(["SET", "k:count", 10], ["SET", "k:created", "old"], ["HSET", "k:large", ...fields]);
+  const early = await damage(["INCR", "k:count"], ["DEL", "k:created"]);
+  const late = await damage(["INCR", "k:count"], ["SET", "k:created", "bad"], ["HDEL", "k:large", "field1"]);
+  expect(await undo(late, "k:*")).toMatchObject({ code: 0, replaced: 2, deleted: 1 });
+  await send(["INCRBY", "k:count", 100], ["HSET", "k:large", "later", 1]);
+  expect(await undo(late, "k:*")).toMatchObject({ code: 0, created: 0, replaced: 0, deleted: 0 });
+
+  const whole = `${early.split("..")[0]}..${late.split("..")[1]}`;
+  expect(await undo(whole, "k:*")).toMatchObject({ code: 1, replaced: 0, skippedByReason: { restored: 2 } });
+  expect(await undo(whole, "k:*", "--overwrite")).toMatchObject({ code: 0, created: 1, replaced: 1 });
+  expect(await send(["MGET", "k:count", "k:created"], ["HLEN", "k:large"])).toEqual([["110", "old"], 601]);
+});
+
 it("loses no write to keys that clients keep writing, and finishes them when it is repeated", async () => {
   await sendEach(50, (i) => ["SET", `count:${i}`, 1_000_000]);
   const period = await runInOwnSeconds(redis, () => sendEach(50, (i) => ["SET", `count:${i}`, 0]));
@@ -322,7 +338,7 @@ it("refuses bad input and writes that it cannot follow, before it changes anythi
     [[`${until}..2020-01-01T00:00:00Z`, "--keys", "*"], 2, "before its start"],
     [[`${from}..${later}`, "--keys", "*"], 2, "is in the future"],
     [[`yesterday..${until}`, "--keys", "*"], 2, 'reading the time "yesterday"'],
-    [[period, "--keys", "*", "--overwrite"], 2, "--undo and --overwrite cannot be combined"],
+    [[period, "--keys", "*", "--force"], 2, "--undo and --force cannot be combined"],
     [[period, "--keys", "*", "--command", "delete"], 2, 'has no command "delete"'],
     [[period, "--keys", "other:*"], 1, "no write in that period matches"],
     [[`2020-01-01T00:00:00Z..${until}`, "--keys", "*"], 1, "does not cover 2019-12-31T23:59:59Z"],
