@@ -274,7 +274,7 @@ export interface JsonOutputs {
     };
     "restore --undo": {
       main: ResultOf<typeof undoWritesOperation>;
-      "The plan has the fields from `from` to `skippedKeys`, and": Pick<
+      "The plan lacks `master`, `savedValues`, `stopped` and `durationMs`, and also has": Pick<
         PlanOf<typeof undoWritesOperation>,
         "writes" | "unchanged" | "prefixes" | "examples"
       >;

@@ -84,16 +84,9 @@ export type SkipReason = Doubt | "changing" | "large" | "rejected";
 
 /** The keys that an undo leaves alone, although the selected writes have affected them. */
 export interface SkippedKeys {
-  /** Their number. */
+  /** The number of affected keys that are left alone. */
   skipped: number;
-  /**
-   * Their number for each reason. `partial`: a transaction or command is only partly selected. `failed`: a later command
-   * fails on the earlier value. `ttl`: the earlier TTL has passed, or a hash with field TTLs has later writes. `expired`: a
-   * TTL from the selected writes has deleted the key. `copied`: a later command moved or copied data between keys.
-   * `restored`: a key restore or another undo has given the key another value since.
-   * `changing`: the master's value kept differing from the archive's. `large`: the key is too large to copy. `rejected`:
-   * the master cannot load the value.
-   */
+  /** Their number for each [reason](docs/guides/recovery.md#undo-bad-writes). */
   skippedByReason: Partial<Record<SkipReason, number>>;
   /** Up to 10,000 for each reason. A name has the escapes of `redis-cli`. */
   skippedKeys: { db: number; key: string; reason: SkipReason }[];
