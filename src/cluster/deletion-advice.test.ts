@@ -4,7 +4,11 @@ import { toSuggestedAction } from "../base/remedy.ts";
 import { adviseOnDeletion } from "./deletion-advice.ts";
 
 it.each([
-  [true, true, /^run vedette backup archive, and then vedette restore --to-time /],
+  [
+    true,
+    true,
+    /^undo the deletion.*#undo-bad-writes\), or run vedette backup archive, and then vedette restore --to-time /,
+  ],
   [true, false, /^run vedette restore --to-time /],
   [false, true, /^run vedette restore dump /],
 ])(

@@ -28,11 +28,10 @@ export function adviseOnDeletion(
       : advise`run ${fromBackup} to copy the missing keys back`;
   // A restore includes the whole second that it names, and the deletion may have come later in the second of `intactAt`.
   const time = `${new Date(intactAt - 1000).toISOString().slice(0, 19)}Z`;
-  const first = pointInTime ? advise`run ${vedette`backup archive`}, and then` : "run";
-  const undo = pointInTime
-    ? "; if clients have written those keys since, undo the deletion instead (docs/guides/recovery.md#undo-bad-writes)"
-    : "";
+  const first = pointInTime
+    ? advise`undo the deletion, which also repairs the keys that clients have written since (docs/guides/recovery.md#undo-bad-writes), or run ${vedette`backup archive`}, and then`
+    : "run";
   if (isFlush === true)
-    return advise`${first} ${vedette`restore --to-time ${time} --before-flush ${keys}`} to copy the missing keys back; if the archive lacks that time, run ${fromBackup}${undo}`;
-  return advise`${first} ${vedette`restore --to-time ${time} ${keys}`} to copy the missing keys back; that time can be a few seconds early (see docs/guides/recovery.md#find-the-right-time); if they were deleted gradually, choose an earlier time, or run ${fromBackup}${undo}`;
+    return advise`${first} ${vedette`restore --to-time ${time} --before-flush ${keys}`} to copy the missing keys back; if the archive lacks that time, run ${fromBackup}`;
+  return advise`${first} ${vedette`restore --to-time ${time} ${keys}`} to copy the missing keys back; that time can be a few seconds early (see docs/guides/recovery.md#find-the-right-time); if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
 }

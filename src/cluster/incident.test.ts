@@ -91,7 +91,7 @@ describe("the advice", () => {
     [
       deletion,
       archiving,
-      "run vedette backup archive, and then vedette restore --to-time 2026-01-02T03:04:04Z --keys '*' to",
+      "or run vedette backup archive, and then vedette restore --to-time 2026-01-02T03:04:04Z --keys '*' to",
     ],
   ])("for %j names the way back", (fields, config, text) => {
     expect(toIncidentJson(config, { ...LOST, ...fields }).action).toContain(text);
