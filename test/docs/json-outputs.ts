@@ -276,7 +276,7 @@ export interface JsonOutputs {
       main: ResultOf<typeof undoWritesOperation>;
       "The plan lacks `master`, `savedValues`, `stopped` and `durationMs`, and also has": Pick<
         PlanOf<typeof undoWritesOperation>,
-        "writes" | "unchanged" | "prefixes" | "examples"
+        "writes" | "repeated" | "repeatedKeys" | "unchanged" | "prefixes" | "examples"
       >;
     };
     "lost-writes": { main: LostWritesJson; "With `--apply`": ResultOf<typeof replayLostWritesOperation> };

@@ -1,4 +1,4 @@
-import { advise, vedette } from "../../base/remedy.ts";
+import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
 import {
   DamagedBackupError,
@@ -31,7 +31,7 @@ export async function listChainSegments(
 
 /** Yields the commands of segments, in order and in constant memory. Throws like `readStoredFile`. */
 export async function* readSegments(
-  request: FetchStoredFileRequest,
+  request: FetchStoredFileRequest & { next?: Advice },
   segments: readonly ChainSegment[],
 ): AsyncGenerator<Buffer> {
   const open = (segment: ChainSegment): AsyncGenerator<Buffer> =>

@@ -8,7 +8,9 @@ import { archiveAof } from "../archive/archive-aof.ts";
 import {
   findAofChainsCoveringTime,
   formatArchiveTime,
+  formatWindow,
   getCommandBytes,
+  listRecoveryWindows,
   hasWholeSecond,
   type ArchiveChain,
 } from "../archive/archive-chain.ts";
@@ -60,7 +62,7 @@ export class ArchiveFollower {
       throw createRefusalError(
         chains.some((chain) => hasWholeSecond(chain, filter.from - 1_000))
           ? `${action}: the archive cannot be replayed exactly from ${before} until now, because the archived node has restarted or resynchronized since, or the archive has moved to another node`
-          : `${action}: the archive does not cover ${before}, the second before the period`,
+          : `${action}: the archive does not cover ${before}, the second before the period; it covers ${listRecoveryWindows(chains).map(formatWindow).join(", and ") || "no time yet"}`,
         alternative,
       );
     if (!path.some((chain) => hasWholeSecond(chain, filter.until)))
@@ -102,7 +104,7 @@ export class ArchiveFollower {
       const all = isRecent ? chain.segments : await listChainSegments(store, chain, action);
       const unread = selectSegmentsAfter(all, this.position);
       let { skippedBytes } = unread;
-      for await (const chunk of readSegments(this.request, unread.segments)) {
+      for await (const chunk of readSegments({ ...this.request, next: this.alternative }, unread.segments)) {
         if (skippedBytes < chunk.length) yield chunk.subarray(skippedBytes);
         skippedBytes = Math.max(0, skippedBytes - chunk.length);
       }

@@ -26,7 +26,7 @@ export interface KeyRef {
 /** The keys that a write changes, and those that it only reads. */
 export interface WriteKeys {
   written: KeyRef[];
-  /** Null if they are unknown, as for `SORT … BY`. */
+  /** Null if the positions of the command's keys are unknown, as for some commands of modules. */
   read: KeyRef[] | null;
 }
 
@@ -83,10 +83,6 @@ export function getWriteKeys({ name, info, db, command: { argv } }: ArchivedWrit
       return { written: toRefs(argv.slice(2, 3), Number(target ?? db)), read: toRefs(source) };
     }
     case "sort":
-      return {
-        written: toRefs(getOption(/^store$/i)),
-        read: getOption(/^(?:by|get)$/i).length > 0 ? null : toRefs(source),
-      };
     case "georadius":
     case "georadiusbymember":
       return { written: toRefs(getOption(/^store(?:dist)?$/i)), read: toRefs(source) };

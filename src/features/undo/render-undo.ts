@@ -15,17 +15,17 @@ const MAX_LISTED_GROUPS = 15;
 const MAX_LISTED_KEYS = 10;
 
 const SKIP_REASONS: Record<SkipReason, string> = {
-  partial:
-    "a transaction or command that wrote them is only partly selected; widen --keys, --db or --command",
-  failed: "a later command would fail on their earlier value",
-  ttl: "their earlier TTL has passed, or they have field TTLs and later writes",
-  expired: "a TTL from the selected writes has deleted them; extend the period to include those deletions",
-  copied: "a later command moved or copied data between them and other keys",
+  partial: "a transaction or command is only partly selected; widen --keys, --db or --command",
+  conflict: "a later command fails on the earlier value, or depends on the damaged one",
+  ttl: "the earlier TTL has passed, or a hash with field TTLs has later writes",
+  expired: "a TTL from the selected writes has ended; extend the period to include that deletion",
+  copied: "a later command moved or copied data between keys",
   restored:
-    "a key restore or another undo has given them another value since; add --overwrite to disregard that repair",
-  changing: "clients keep writing them; repeat the command while those clients pause",
-  large: `they exceed ${formatBytes(MAX_KEY_BYTES)}, or the master has too little free memory to send them`,
-  rejected: "the master cannot load their earlier value",
+    "a key restore or another undo has set another value since; add --overwrite to disregard that repair",
+  changing: "clients keep writing; repeat the command while they pause",
+  uncomparable: "Vedette cannot check that such a value, as of a vector set or a module, is still unchanged",
+  large: `the value exceeds ${formatBytes(MAX_KEY_BYTES)}, or the master has too little free memory to send it`,
+  rejected: "the master cannot load the earlier value",
 };
 
 /** Renders the selected writes, what happens to their keys, examples of the values, and what an undo cannot repair. */
@@ -42,7 +42,16 @@ export function renderUndoPlan(plan: UndoPlan, colors: Colors): string {
     `${colors.bold(pluralize(total, "write"))} from ${from} to ${until} ${total === 1 ? "matches" : "match"} ${pattern}:`,
     ...groups,
     ...(writes.length > groups.length ? ["  ..."] : []),
-    "Without them, but with all other writes:",
+    ...(plan.repeated === 0
+      ? []
+      : [
+          colors.yellow(
+            `${pluralize(plan.repeated, "key")} with several selected writes, of which one may be legitimate:`,
+          ),
+          ...plan.repeatedKeys.map(({ db, key }) => `  db${db} ${shortenName(key)}`),
+          ...(plan.repeated > plan.repeatedKeys.length ? ["  ..."] : []),
+        ]),
+    "Without the selected writes, but with all other writes:",
     ...renderCounts([
       ...listChanges(plan, ["will come back", "will get another value or TTL", "will be deleted"]),
       [unchanged, "will stay, because later writes have replaced them or the result is the same"],
@@ -94,7 +103,7 @@ export function renderUndoResult(result: UndoResult, colors: Colors): string {
           `to change the remaining keys, ${formatAdvice(STOP_ADVICE[stopped.cause])}`,
         ]),
     // A period such as `10m..5m` would select other writes the next time.
-    ...(isUndoIncomplete(result)
+    ...(stopped !== null || result.skippedByReason.changing !== undefined
       ? [
           `to repeat this undo, run ${formatAdvice(vedette`restore --undo ${`${from}..${until}`} ${selection}`)}`,
         ]

@@ -19,8 +19,6 @@ export function renderWriteCounts({ from, until, groups }: WriteCountsJson, colo
   const total = groups.reduce((sum, { writes }) => sum + writes, 0);
   const headline = `${pluralize(total, "write")} from ${from} to ${until}`;
   if (total === 0) return headline;
-  const formatTime = (time: string): string =>
-    from.slice(0, 10) === until.slice(0, 10) ? time.slice(11) : time;
   const rows = groups
     .slice(0, MAX_LISTED_GROUPS)
     .map(({ writes, db, command, prefix, first, last, counts }) => [
@@ -28,8 +26,7 @@ export function renderWriteCounts({ from, until, groups }: WriteCountsJson, colo
       String(db),
       command,
       prefix ?? "-",
-      formatTime(first),
-      formatTime(last),
+      `${first}..${last}`,
       `|${renderChart(counts)}|`,
     ]);
   const bursts = groups
@@ -51,7 +48,7 @@ export function renderWriteCounts({ from, until, groups }: WriteCountsJson, colo
   return [
     headline,
     "",
-    ...renderTable([...columns, "FIRST", "LAST", "OVER TIME"], rows),
+    ...renderTable([...columns, "FIRST..LAST", "OVER TIME"], rows),
     ...(groups.length > rows.length
       ? [`... and ${pluralize(groups.length - rows.length, "smaller group")}; narrow --keys or --command`]
       : []),

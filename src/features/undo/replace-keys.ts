@@ -1,4 +1,6 @@
 import { createHash } from "node:crypto";
+import { createRefusalError } from "../../base/errors.ts";
+import type { Topology } from "../../config/topology.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { comparePayloads } from "../restore/keys/compare-values.ts";
 import {
@@ -62,6 +64,20 @@ for i, key in ipairs(KEYS) do
 end
 return replies
 `;
+
+/** Refuses a cluster that has renamed a command of the script, which would otherwise fail within a batch. */
+export function assertScriptCommands({ redis }: Topology, action: string): void {
+  const renamed = redis.nodes
+    .flatMap(({ directives }) => directives)
+    .filter(({ name }) => name === "rename-command")
+    .map(({ args: [command = ""] }) => command.toUpperCase())
+    .find((command) => command === "EVAL" || COMPARE_AND_SET_SCRIPT.includes(`call('${command}'`));
+  if (renamed !== undefined)
+    throw createRefusalError(
+      `${action}: an undo needs the command ${renamed}, which redis.config.rename-command renames`,
+      "copy the missing keys back instead (docs/guides/recovery.md#copy-keys-back)",
+    );
+}
 
 interface Replacement {
   key: TrackedKey;
@@ -151,7 +167,8 @@ async function listReplacements(
           transferBytes: key.name.length + (payload?.length ?? 0),
         },
       ];
-    changed.push(key);
+    const existsOnBoth = current?.expiresAt !== MISSING && key.expiresAt !== MISSING;
+    changed.push({ ...key, isUncomparable: existsOnBoth && comparisons[index] === "unknown" });
     return [];
   });
 }

@@ -27,13 +27,17 @@ export interface ReplaySink {
 
 type Selection = "all" | "part" | "none";
 
+const MAX_EXAMPLES = 10;
+
 /** Turns the archive's writes into the steps that replay them both with and without the selected ones. See `renderReplayScript`. */
 export class ReplayPlanner {
   readonly selectedWrites: WriteCounter;
   /** The databases that have tracked keys. */
   readonly databases = new Set<number>();
-  /** The keys that the script may be tracking. After a selected flush, so may all matching keys of that database. */
-  private readonly trackedKeys = new Set<string>();
+  /** The keys that have several selected writes: their number, and the first few. */
+  readonly repeated = { count: 0, examples: [] as KeyRef[] };
+  /** The keys that the script may be tracking, each with its number of selected writes. After a selected flush, it may track all matching keys of that database. */
+  private readonly trackedKeys = new Map<string, number>();
   private readonly flushedDatabases = new Set<number>();
 
   constructor(
@@ -107,7 +111,7 @@ export class ReplayPlanner {
 
   private planSelectedWrite(write: ArchivedWrite, isWhole: boolean, sink: ReplaySink): void {
     const matching = getWriteKeys(write).written.filter((key) => matchesKey(this.filter, key));
-    for (const key of matching) this.selectedWrites.add(write, key);
+    for (const key of matching) this.countSelectedWrite(write, key);
     if (!isWhole) this.planOtherWrite(write, sink);
     for (const [db, keys] of Map.groupBy(matching, (key) => key.db)) {
       const names = keys.map((key) => this.track(key));
@@ -116,17 +120,27 @@ export class ReplayPlanner {
     sink.run(write, true);
   }
 
+  private countSelectedWrite(write: ArchivedWrite, key: KeyRef): void {
+    this.selectedWrites.add(write, key);
+    const id = getKeyId(key);
+    const count = (this.trackedKeys.get(id) ?? 0) + 1;
+    this.trackedKeys.set(id, count);
+    if (count === 2 && ++this.repeated.count <= MAX_EXAMPLES)
+      this.repeated.examples.push({ db: key.db, name: Buffer.from(key.name) });
+  }
+
   /** Plans what a write that stays does to the tracked keys. Returns false if it concerns none. */
   private planOtherWrite(write: ArchivedWrite, sink: ReplaySink): boolean {
     const { name, db, time, command } = write;
     const { written, read } = getWriteKeys(write);
-    const keys = [...written, ...(read ?? [])];
+    const keys =
+      read === null ? command.argv.slice(1).map((arg) => ({ db, name: arg })) : [...written, ...read];
     const tracked = keys.filter((key) => this.isTracked(key));
     const [first] = written;
-    if (first === undefined || (read !== null && tracked.length === 0)) return false;
+    if (first === undefined || tracked.length === 0) return false;
     const endOfSecond = time + 1_000;
     if (read === null)
-      sink.call(["doubt", db, "copied" satisfies Doubt, ...written.map((key) => this.track(key))]);
+      sink.call(["mix", db, tracked.length, ...tracked.flatMap((key) => [key.db, key.name])]);
     else if (isRepair(write)) sink.call(["repair", db, first.name]);
     else if (replacesWholeKeys(write)) {
       // The master writes the expiry of a key as a deletion.
@@ -142,7 +156,7 @@ export class ReplayPlanner {
   }
 
   private track(key: KeyRef): Buffer {
-    this.trackedKeys.add(getKeyId(key));
+    this.trackedKeys.getOrInsert(getKeyId(key), 0);
     this.databases.add(key.db);
     return key.name;
   }

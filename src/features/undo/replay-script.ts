@@ -2,13 +2,13 @@
  * Why an undo leaves a key alone:
  *
  * - `partial`: a transaction or command that wrote it is only partly selected.
- * - `failed`: a later command fails on its earlier value.
+ * - `conflict`: a later command fails on its earlier value, or depends on the damaged one.
  * - `ttl`: its earlier TTL has passed, or it has field TTLs and later writes.
  * - `expired`: a TTL from the selected writes has deleted it since.
  * - `copied`: a later command moved or copied data between it and another key.
  * - `restored`: a key restore or another undo has given it another value since.
  */
-export type Doubt = "partial" | "failed" | "ttl" | "expired" | "copied" | "restored";
+export type Doubt = "partial" | "conflict" | "ttl" | "expired" | "copied" | "restored";
 
 /** `pending` if the key has another value without the selected writes. `same` if it has not, or has been replaced. */
 export type KeyState = "pending" | "same" | Doubt;
@@ -81,7 +81,9 @@ local function fork(key, isFlushed)
   use(db)
   local target = db + ${databaseCount}
   local reply = isFlushed and redis.pcall('MOVE', key, target) or redis.pcall('COPY', key, key, 'DB', target)
-  setState(key, fails(reply) and 'failed' or 'pending')
+  -- Some types of modules have no COPY.
+  if fails(reply) then undone('RESTORE', key, math.max(0, getExpiry(key)), actual('DUMP', key), 'ABSTTL') end
+  setState(key, 'pending')
 end
 
 local function settle(key)
@@ -103,6 +105,42 @@ local function listEntries(side, key)
   for i = 1, #found, step do entries[#entries + 1] = string.sub(table.concat(found, '=', i, i + step - 1), 1, 100) end
   return {kind, sizes[kind] and side(sizes[kind], key) or -1, side('PEXPIRETIME', key), entries}
 end
+
+-- The functions below get the command of a later write. The archive has the effect that it had on the damaged value.
+
+-- A client has received the elements of a pop, so removing others would lose those.
+local POPS = {lpop = {'LRANGE'}, rpop = {'LRANGE', true}, zpopmin = {'ZRANGE'}, zpopmax = {'ZRANGE', true}}
+local function popsOtherElements(command)
+  local pop, count = POPS[command[1]], tonumber(command[3]) or 1
+  if not pop then return false end
+  local range = {pop[1], command[2], pop[2] and -count or 0, pop[2] and -1 or count - 1}
+  local elements = cjson.encode(actual(unpack(range)))
+  return undone('TYPE', command[2]).ok ~= actual('TYPE', command[2]).ok or cjson.encode(undone(unpack(range))) ~= elements
+end
+
+-- INCRBYFLOAT and INCREX are recorded as their result.
+local function isComputed(command)
+  return command[1] == 'set' and string.upper(command[4] or '') == 'KEEPTTL' and tonumber(command[3]) ~= nil
+end
+
+-- The limit of 'XADD ... ~' is recorded as the size or first ID that the stream was left with, even if it trimmed nothing.
+local function dropIdleTrim(command)
+  for i = 4, command[1] == 'xadd' and #command - 4 or 0 do
+    if command[i] == '=' then
+      local limit, key = command[i + 1], command[2]
+      if string.upper(command[i - 1]) == 'MAXLEN' then
+        if tonumber(limit) == actual('XLEN', key) + 1 then command[i + 1] = '9223372036854775807' end
+      elseif string.upper(command[i - 1]) == 'MINID' then
+        if limit == (actual('XRANGE', key, '-', '+', 'COUNT', 1)[1] or {limit})[1] then command[i + 1] = '0' end
+      end
+      return
+    end
+    if string.find(command[i - 1], '^%d+%-%d+$') then return end
+  end
+end
+
+-- These have succeeded, but their condition can be false for the earlier value.
+local CONDITIONAL = {set = 1, setnx = 1, msetnx = 1, msetex = 1, hsetex = 1, lpushx = 1, rpushx = 1, linsert = 1, xadd = 1}
 
 local operations = {}
 
@@ -131,9 +169,14 @@ function operations.write()
   local time, key, name = tonumber(ARGV[3]), ARGV[4], ARGV[5]
   if getState(key) ~= 'pending' then return end
   if hasExpired(key, time) or hasFieldTtls(key) then return doubt(key, 'ttl') end
+  local command = {}
+  for i = 5, #ARGV do command[i - 4] = ARGV[i] end
+  if popsOtherElements(command) or isComputed(command) then return doubt(key, 'conflict') end
+  dropIdleTrim(command)
   local existed = undone('EXISTS', key) == 1
-  local ran, reply = pcall(function() return redis.pcall(unpack(ARGV, 5)) end)
-  if not ran or fails(reply) then return doubt(key, 'failed') end
+  local ran, reply = pcall(function() return redis.pcall(unpack(command)) end)
+  local isIgnored = CONDITIONAL[name] and (not reply or reply == 0 or reply == -1)
+  if not ran or fails(reply) or isIgnored then return doubt(key, 'conflict') end
   local expiry = undone('PEXPIRETIME', key)
   noteExpiry(key, (name == 'pexpireat' and existed and expiry == -2) and tonumber(ARGV[7]) or expiry)
   if string.find(name, '^h.*ex') then note('SREM', 'checked', key) end

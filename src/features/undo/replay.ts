@@ -168,7 +168,7 @@ export async function withReplay<T>(
   const aof = await createAofDirectory(dir);
   request.onPhase("reading");
   await assertLocalFreeSpace(dir, firstChain.base.plainBytes + follower.commandBytes, action);
-  await writeStreamToFile(replay.encodeAof(), aof.increment, { signal });
+  await writeStreamToFile(replay.encodeAof(), aof.increment);
   if (replay.planner.selectedWrites.list().length === 0)
     throw createRefusalError(
       `${action}: no write in that period matches`,

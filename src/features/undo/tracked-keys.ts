@@ -17,6 +17,8 @@ export interface TrackedKey extends KeyRef {
   undoneExpiresAt: number;
   /** Without the selected writes. */
   memoryBytes: number;
+  /** True if the master's payload differs from the archive's, and no digest can tell whether its value does. */
+  isUncomparable?: boolean;
 }
 
 /** Returns the present state of tracked keys in one database. */
@@ -79,8 +81,8 @@ export async function* listTrackedKeys(loaded: LoadedReplay): AsyncGenerator<Tra
     }
 }
 
-/** Why a key stays as it is. Besides a doubt, clients keep writing it, it is too large, or the master has rejected it. */
-export type SkipReason = Doubt | "changing" | "large" | "rejected";
+/** Why a key stays as it is. Besides a doubt, clients keep writing it, or it cannot be compared or copied. */
+export type SkipReason = Doubt | "changing" | "uncomparable" | "large" | "rejected";
 
 /** The keys that an undo leaves alone, although the selected writes have affected them. */
 export interface SkippedKeys {
@@ -116,6 +118,8 @@ type ValueDescription = [type: Buffer, size: number, expiresAt: number, entries:
 
 const MAX_SHOWN_ENTRIES = 3;
 const MAX_ENTRY_BYTES = 60;
+/** Redis accepts later expiry times than a `Date` does. */
+const MAX_DATE = 8.64e15;
 
 /** Describes a key's value in the archive, and without the selected writes. */
 export async function describeKey(
@@ -146,7 +150,7 @@ function summarizeValue(
     .slice(0, MAX_SHOWN_ENTRIES)
     .map((entry) => `"${escapeName(entry, MAX_ENTRY_BYTES)}"`);
   const kind = escapeName(type);
-  const expiry = expiresAt < 0 ? "" : `, expires ${new Date(expiresAt).toISOString()}`;
+  const expiry = expiresAt < 0 ? "" : `, expires ${new Date(Math.min(expiresAt, MAX_DATE)).toISOString()}`;
   if (kind === "string") return `${shown.join("")}${size > (entries[0]?.length ?? 0) ? "..." : ""}${expiry}`;
   const list =
     shown.length === 0 ? "" : `: ${[...shown, ...(size > shown.length ? ["..."] : [])].join(", ")}`;

@@ -14,6 +14,7 @@ import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { openBackupContext } from "../backup/open-backups.ts";
 import { requireKeyRestoreMaster } from "../restore/keys/restore-keys.ts";
 import { RestoreLock } from "../restore/restore-lock.ts";
+import { assertScriptCommands } from "./replace-keys.ts";
 import { renderUndoPlan, renderUndoResult } from "./render-undo.ts";
 import { withReplay } from "./replay.ts";
 import { isUndoIncomplete, undoWritesOperation } from "./undo-writes.ts";
@@ -55,8 +56,10 @@ export async function runUndoCommand(invocation: Invocation): Promise<number> {
   // Check now, because the replay may take an hour.
   if (!isDryRun) await assertHostsAvailable(ctx, action, []);
   requireKeyRestoreMaster(ctx, await observeCluster(ctx), action);
+  assertScriptCommands(ctx.topology, action);
   const table = await fetchCommandTable(ctx, action);
   assertKnownCommands(filter, table);
+  if (isDryRun) io.log("a dry run archives nothing, so it may lack the writes of the last seconds");
   const signal = createInterruptAbortSignal(io, action);
   const progressBar = new ProgressBar(io);
   const showProgress = (phase: string, done = 0, total = 0): void => {

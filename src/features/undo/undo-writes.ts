@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pluralize } from "../../base/units.ts";
+import { escapeKeyName, escapeName } from "../../base/untrusted-names.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { appendHistory, withLease, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -62,6 +63,10 @@ interface UndoSelection {
 export interface UndoPlan extends UndoSelection, KeyChanges, SkippedKeys {
   /** The selected writes, the largest group first. */
   writes: WriteGroupJson[];
+  /** The number of keys that have several selected writes. */
+  repeated: number;
+  /** The first ten of those keys. */
+  repeatedKeys: { db: number; key: string }[];
   /** Keys that need no change, for example because a later write has replaced them. */
   unchanged: number;
   /** The keys to change, by database and prefix. */
@@ -134,8 +139,18 @@ async function planUndo(request: UndoRequest): Promise<UndoPlan> {
       }
     }
   }
-  const writes = loaded.replay.planner.selectedWrites.list().map(toWriteGroupJson);
-  return { ...describeSelection(request), writes, ...counts, prefixes: prefixes.list(), examples };
+  const { selectedWrites, repeated } = loaded.replay.planner;
+  const writes = selectedWrites.list().map(toWriteGroupJson);
+  const repeatedKeys = repeated.examples.map(({ db, name }) => ({ db, key: escapeKeyName(name) }));
+  return {
+    ...describeSelection(request),
+    writes,
+    repeated: repeated.count,
+    repeatedKeys,
+    ...counts,
+    prefixes: prefixes.list(),
+    examples,
+  };
 }
 
 async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): Promise<UndoResult> {
@@ -145,7 +160,8 @@ async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): P
   const master = requireKeyRestoreMaster(ctx, snapshot, action);
   assertNodesLoadPayloads(snapshot, loaded.release, action);
   const outcome = { created: 0, replaced: 0, deleted: 0, ...createSkippedKeys() };
-  const saved = new ReplacedValuesWriter(ctx, `restore --undo ${plan.from}..${plan.until}`);
+  const command = `restore --undo ${plan.from}..${plan.until} --keys ${escapeName(plan.pattern)}`;
+  const saved = new ReplacedValuesWriter(ctx, command);
   const stopped = await withNodeConnection(
     ctx,
     master,
@@ -174,7 +190,7 @@ async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): P
     stopped: (await detectFailover(ctx, master)) ?? stopped,
     durationMs: Math.round(ctx.clock.monotonic() - startedAt),
   };
-  const cause = `restore --undo ${plan.from}..${plan.until} --keys ${plan.pattern}: ${outcome.created} created, ${outcome.replaced} replaced, ${outcome.deleted} deleted, ${outcome.skipped} left alone${saved.formatForHistory()}`;
+  const cause = `${command}: ${outcome.created} created, ${outcome.replaced} replaced, ${outcome.deleted} deleted, ${outcome.skipped} left alone${saved.formatForHistory()}`;
   await appendHistory(ctx, { kind: "operation", ok: result.stopped === null, cause, by: "vedette restore" });
   return result;
 }
@@ -199,7 +215,8 @@ async function replaceAllKeys(job: ReplaceJob, clock: Clock, onBatch: () => void
       caughtUpAt = clock.monotonic();
     }
   }
-  for (const key of changed) skipKey(job.outcome, key, "changing");
+  for (const key of changed)
+    skipKey(job.outcome, key, key.isUncomparable === true ? "uncomparable" : "changing");
 }
 
 async function* inspectAgain(

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
@@ -8,6 +8,7 @@ import type { WriteCountsJson } from "../../../src/features/undo/writes-json.ts"
 import type { UndoResult } from "../../../src/features/undo/undo-writes.ts";
 import type { RedisCommand, RedisConnection } from "../../../src/redis/connection.ts";
 import { matchesKeyPattern } from "../../../src/redis/key-pattern.ts";
+import { getProcessIdentity } from "../../../src/state/process-identity.ts";
 import { parseMarkdownPage } from "../../markdown.ts";
 import { readRepoFile } from "../../repo-files.ts";
 import { readAllTypes, writeAllTypes } from "../../support/all-types.ts";
@@ -98,6 +99,8 @@ it("finds and undoes a bad deploy with the commands of the guide, and keeps all 
     /computed from the damaged data is not repaired[^]*already missing left no trace/,
   );
   expect(await redis.call("HLEN", "cart:1")).toBe(1);
+  const wide = await run("restore", "--undo", period, "--keys", "*", ...IDENTITY, "--dry-run", "--json");
+  expect(JSON.parse(wide.out)).toMatchObject({ repeated: 1, repeatedKeys: [{ db: 0, key: "cart:0" }] });
 
   const result = await undo(period, "*", "--command", "del,set");
   expect(result).toMatchObject({ code: 0, created: 100, replaced: 2_880, deleted: 1, skipped: 0 });
@@ -176,7 +179,10 @@ it("undoes changes within keys of every type, and can take that back", async () 
   const period = await runInOwnSeconds(redis, () => writeAllTypes(redis, "second"));
   const damaged = await readAllTypes(redis);
   const { savedValues, ...result } = await undo(period, "types:*");
-  expect(result).toMatchObject({ code: 0, replaced: Object.keys(before).length });
+  // Each server builds its own index of a vector set, so their payloads differ.
+  const kept = Object.keys(before).filter((key) => key === "types:vectorset");
+  expect(result.skippedKeys).toEqual(kept.map((key) => ({ db: 0, key, reason: "uncomparable" })));
+  for (const key of kept) before[key] = damaged[key];
   expect(await readAllTypes(redis)).toEqual(before);
 
   const id = savedValues?.id ?? "";
@@ -202,7 +208,7 @@ it("undoes changes within keys of every type, and can take that back", async () 
 it("leaves the doubtful keys alone, lists them with their reasons, and exits with 1", async () => {
   const expiry = (getUnixTime() + 3) * 1000;
   await send(
-    ["SET", "a:failed", "text"],
+    ["SET", "a:conflict", "text"],
     ["SET", "a:ttl", "old", "PXAT", expiry],
     ["SET", "a:fine", "old"],
     ["SADD", "a:source", "old"],
@@ -212,22 +218,64 @@ it("leaves the doubtful keys alone, lists them with their reasons, and exits wit
     ["INCR", "a:partial"],
     ["INCR", "b:partial"],
     ["EXEC"],
-    ["MSET", "a:failed", 1, "a:ttl", "new", "a:fine", "new"],
+    ["MSET", "a:conflict", 1, "a:ttl", "new", "a:fine", "new"],
     ["SADD", "a:source", "new"],
   );
-  await send(["INCR", "a:failed"], ["SUNIONSTORE", "b:copy", "a:source"]);
+  await send(["INCR", "a:conflict"], ["SUNIONSTORE", "b:copy", "a:source"]);
   await waitFor("the TTL to pass", async () => Date.now() > expiry, { timeoutMs: 10_000 });
   const { code, skippedKeys } = await undo(period, "a:*");
   expect([code, Object.fromEntries(skippedKeys.map(({ key, reason }) => [key, reason]))]).toEqual([
     1,
-    { "a:partial": "partial", "a:failed": "failed", "a:ttl": "ttl", "b:copy": "copied" },
+    { "a:partial": "partial", "a:conflict": "conflict", "a:ttl": "ttl", "b:copy": "copied" },
   ]);
-  expect(await redis.call("MGET", "a:partial", "a:failed", "a:ttl", "a:fine")).toEqual([
+  expect(await redis.call("MGET", "a:partial", "a:conflict", "a:ttl", "a:fine")).toEqual([
     "1",
     "2",
     "new",
     "old",
   ]);
+});
+
+it("lists a key whose later write depended on the damage, and keeps the entries of a capped stream", async () => {
+  const addEntries = () =>
+    send(
+      ["XADD", "a:maxlen", "MAXLEN", "~", 1_000, "*", "n", 1],
+      ["XADD", "a:minid", "MINID", "~", 5, "*", "n", 1],
+    );
+  for (let count = 0; count < 5; count++) await addEntries();
+  await send(
+    ["MSET", "a:lock", "old", "a:float", 100],
+    ["RPUSH", "a:stack", "old"],
+    ["SET", "a:far", 1, "PXAT", 9e15],
+  );
+  const period = await damage(
+    ["DEL", "a:maxlen", "a:minid", "a:lock", "a:stack", "a:far"],
+    ["SET", "a:float", 0],
+    ["RPUSH", "a:queue", "bad"],
+  );
+  await addEntries();
+  await send(
+    ["SET", "a:lock", "new", "NX"],
+    ["INCRBYFLOAT", "a:float", 1.5],
+    ["RPUSH", "a:queue", "good"],
+    ["LPOP", "a:queue"],
+    ["RPUSH", "a:stack", "first", "second"],
+    ["RPOP", "a:stack"],
+    ["RPUSH", "b:list", 1],
+    ["SORT", "b:list", "BY", "nosort", "STORE", "b:sorted"],
+  );
+  expect(
+    (await undo(period, "a:*")).skippedKeys.map(({ key, reason }) => `${key} ${reason}`).toSorted(),
+  ).toEqual(["a:float conflict", "a:lock conflict", "a:queue conflict"]);
+  expect(
+    await send(
+      ["XLEN", "a:maxlen"],
+      ["XLEN", "a:minid"],
+      ["LRANGE", "a:stack", 0, -1],
+      ["LRANGE", "a:queue", 0, -1],
+      ["MGET", "a:lock", "a:far"],
+    ),
+  ).toEqual([6, 6, ["old", "first"], ["good"], ["new", "1"]]);
 });
 
 it("lists the keys that a too narrow undo has replaced, and repairs them with --overwrite", async () => {
@@ -280,8 +328,11 @@ it("applies nothing twice when a killed undo is repeated", async () => {
   const exited = once(child, "exit");
   const hasStarted = async () => (await redis.call("LLEN", "list:0")) === 2;
   await waitFor("the first key", hasStarted, { timeoutMs: 60_000, intervalMs: 2, maxIntervalMs: 2 });
+  const children = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8").trim().split(" ");
   child.kill("SIGKILL");
   await exited;
+  const haveExited = async () => children.every((pid) => getProcessIdentity(Number(pid)) === null);
+  await waitFor("the temporary server to exit", haveExited, { timeoutMs: 30_000 });
   await send(["RPUSH", "list:0", "last"], ["RPUSH", `list:${count - 1}`, "last"]);
 
   const { code, replaced } = await undo(period, "list:*");

@@ -73,10 +73,10 @@ export async function fetchStoredFile(
 
 /** Yields the decoded content of a stored file. Throws like `fetchStoredFile`; for a wrong checksum, after the last chunk. */
 export async function* readStoredFile(
-  request: FetchStoredFileRequest,
+  request: FetchStoredFileRequest & { next?: Advice },
   expected: ExpectedFile,
 ): AsyncGenerator<Buffer> {
-  const download = new CheckedDownload(request, expected);
+  const download = new CheckedDownload(request, expected, request.next);
   try {
     yield* addAbortSignal(request.signal, await download.open()) as AsyncIterable<Buffer>;
   } catch (cause) {

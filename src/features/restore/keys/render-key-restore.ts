@@ -112,7 +112,7 @@ export function renderSavedValues(saved: SavedValues | null): string[] {
   if (saved === null) return [];
   const command = formatAdvice(vedette`restore ${saved.id} --keys ${"*"} --overwrite`);
   return [
-    `the previous values are saved until ${formatUtcTime(Date.parse(saved.expiresAt))}; to get them back, run ${command}`,
+    `the previous values are saved until ${formatUtcTime(Date.parse(saved.expiresAt))}; to get them back in place of any later writes to those keys, run ${command}`,
   ];
 }
 
