@@ -163,3 +163,6 @@ export function tryOrNull<T>(read: () => T): T | null {
     return null;
   }
 }
+
+/** The shell's exit code for SIGPIPE, which ends a program when a reader such as `head` closes its output. */
+export const BROKEN_PIPE_EXIT_CODE = 141;

@@ -12,7 +12,7 @@ import { open, rm } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { syncToDisk } from "../../base/disk-sync.ts";
-import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
+import { BROKEN_PIPE_EXIT_CODE, describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -112,6 +112,8 @@ export async function runWithFileTransfers(
     cleanupWrapper,
     outputs.length > 0 ? toLocalPaths : undefined,
   );
+  // After a broken pipe, the command may still be running on the target, so the wrapper has not deleted the keys.
+  if (code === BROKEN_PIPE_EXIT_CODE) await copier.remove(secretsDir);
   for (const transfer of outputs) await copier.download(transfer);
   // Keep the dump after a failure, because `restore --resume` reads it again.
   if (code === 0 || !transfers.some(({ use }) => use === "dump")) await copier.remove(filesDir);

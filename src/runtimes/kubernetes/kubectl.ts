@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { ConfigMap } from "kubernetes-types/core/v1.d.ts";
-import { getErrorCode, VedetteError } from "../../base/errors.ts";
+import { BROKEN_PIPE_EXIT_CODE, getErrorCode, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, CONFIG_FILE, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
 import {
@@ -226,7 +226,9 @@ function waitForExit(child: ReturnType<typeof spawn>, action: string): Promise<n
         ),
       );
     });
-    child.once("close", (code) => resolve(code ?? 1));
+    child.once("close", (code, signal) =>
+      resolve(code ?? (signal === "SIGPIPE" ? BROKEN_PIPE_EXIT_CODE : 1)),
+    );
   });
 }
 
