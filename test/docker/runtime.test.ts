@@ -18,6 +18,7 @@ import { useSharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 import { listOpenIncidents } from "../../src/cluster/incident.ts";
 import { listSafetyCopies } from "../../src/features/safety-copies/stored-copies.ts";
+import { prepareEncryptedArchive, undoBadWrites } from "../support/undo-scenario.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 describe("Docker runtime", () => {
@@ -339,6 +340,22 @@ describe("Docker runtime", () => {
     expect(await inspectContainer("redis-slave-1", "{{.State.StartedAt}}")).toBe(startedAt);
     expect((await runVedetteInProcess(cluster.dir, "restart", "redis-slave-1")).code).toBe(0);
     expect(await inspectContainer("redis-slave-1", "{{.HostConfig.Memory}}")).toBe(String(900 * 1024 * 1024));
+  });
+
+  it("undoes writes from an encrypted archive, and takes the undo back", async () => {
+    const file = join(cluster.dir, "vedette.yaml");
+    const original = readFileSync(file, "utf8");
+    writeFileSync(file, `${original}\n${await prepareEncryptedArchive(cluster.dir)}`);
+    onTestFinished(async () => {
+      writeFileSync(file, original);
+      await runSuccessfully("up", "--yes");
+    });
+    await runSuccessfully("up", "--yes");
+    const id = await undoBadWrites(cluster.dir);
+    await runSuccessfully("restore", id, "--keys", "*", "--overwrite", "--yes");
+    expect(await cluster.call(await cluster.getMaster(), "GET", "price:1")).toBe("bad");
+    await runSuccessfully("backup", "delete", id, "--yes");
+    expect((await runSuccessfully("backup", "list")).out).not.toContain(`\n${id} `);
   });
 
   it("refuses to stop or delete the containers from another directory with the same configuration", async () => {

@@ -17,6 +17,7 @@ import {
   SPARE_HOST,
   spawnOnHost,
 } from "../support/test-hosts.ts";
+import { prepareEncryptedArchive, undoBadWrites } from "../support/undo-scenario.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 function waitUntil<T>(description: string, check: () => Promise<T | false | null>): Promise<T> {
@@ -177,6 +178,27 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
     };
     expect(await waitUntil("the archive covers the write", inspect)).toBe("yes");
     await controlHost("start", lost);
+  });
+
+  it("undoes writes from the workstation, and takes the undo back on every host", async () => {
+    const deploy = async (yaml: string) => {
+      cluster.configure(yaml);
+      await cluster.vedette("up", "--yes", ...(await cluster.allowUndo()));
+    };
+    await deploy(await prepareEncryptedArchive(cluster.dir));
+    onTestFinished(() => deploy(""));
+    const id = await undoBadWrites(cluster.dir);
+    for (const host of cluster.hosts) {
+      await queryMaster(cluster, "SET", "price:1", "good");
+      expect(await cluster.vedetteOn(host, "backup", "list")).toContain(id);
+      await cluster.vedetteOn(host, "restore", id, "--keys", "*", "--overwrite", "--yes");
+      expect(await queryMaster(cluster, "GET", "price:1"), host).toBe("bad");
+    }
+    await cluster.vedetteOn(cluster.hosts.at(-1)!, "backup", "delete", id, "--yes");
+    for (const host of cluster.hosts) {
+      expect(await cluster.vedetteOn(host, "backup", "list")).not.toContain(`\n${id} `);
+      expect(await runScriptOnHost(host, `find ${cluster.topology.stateDir} -name '${id}.*.aof'`)).toBe("");
+    }
   });
 
   it("restores a backup from the workstation into a new cluster", async () => {

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { appendFileSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { runVedetteSync } from "../support/cli.ts";
@@ -6,6 +6,7 @@ import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster
 import { StandaloneServer } from "../support/standalone-server.ts";
 import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
 import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { prepareEncryptedArchive, undoBadWrites } from "../support/undo-scenario.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 /**
@@ -197,4 +198,20 @@ it("removes the master's node and applies a changed setting without losing write
   // The Sentinels have forgotten the node.
   expect(await cluster.vedette("status")).not.toContain("redis-2");
   expect(await runOnMaster("CONFIG", "GET", "maxmemory")).toContain(String(300 * 1024 ** 2));
+});
+
+it("undoes writes from the workstation, and takes the undo back in a new supervisor pod", async () => {
+  appendFileSync(cluster.file, await prepareEncryptedArchive(cluster.dir));
+  await cluster.vedette("up", "--yes");
+  const id = await undoBadWrites(cluster.dir);
+  expect(
+    await cluster.kubectl("exec", "cache-supervisor-0", "--", "find", "/tmp", ".", "-name", "*identity*"),
+  ).toBe("");
+  await cluster.kubectl("delete", "pod", "cache-supervisor-0");
+  await cluster.waitUntilHealthy();
+  expect(await cluster.vedette("backup", "list")).toContain(id);
+  await cluster.vedette("restore", id, "--keys", "*", "--overwrite", "--yes");
+  expect(await runOnMaster("GET", "price:1")).toBe("bad");
+  await cluster.vedette("backup", "delete", id, "--yes");
+  expect(await cluster.vedette("backup", "list")).not.toContain(`\n${id} `);
 });
