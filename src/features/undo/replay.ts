@@ -73,10 +73,13 @@ export class Replay {
   async catchUp(scratch: RedisConnection): Promise<void> {
     await this.follower.refresh();
     const commands: RedisCommand[] = [];
+    let selectedDb: number | null = null;
     const sink: ReplaySink = {
       call: (call) => commands.push(this.toCommand(call)),
       run: ({ name, db, command: { argv } }, isTracked) => {
-        if (isTracked) commands.push(["SELECT", db], [getCommandWord(name), ...argv.slice(1)]);
+        if (!isTracked) return;
+        if (db !== selectedDb) commands.push(["SELECT", (selectedDb = db)]);
+        commands.push([getCommandWord(name), ...argv.slice(1)]);
       },
     };
     for await (const _ of this.scanNewCommands(sink)) {

@@ -195,12 +195,22 @@ async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): P
   return result;
 }
 
-/** Tries every tracked key, and then again those that clients have written in the meantime. */
+/**
+ * Tries every tracked key, and then again those that clients have written in the meantime. Clients can write faster than
+ * the temporary server catches up, so catching up gets a limited share of the time.
+ */
 async function replaceAllKeys(job: ReplaceJob, clock: Clock, onBatch: () => void): Promise<void> {
+  let last = { durationMs: Infinity, endedAt: 0 };
+  const catchUp = async (): Promise<void> => {
+    const startedAt = clock.monotonic();
+    await job.replay.catchUp(job.scratch);
+    last = { durationMs: clock.monotonic() - startedAt, endedAt: clock.monotonic() };
+  };
   let changed: TrackedKey[] = [];
   for (let attempt = 1; attempt === 1 || (changed.length > 0 && attempt <= MAX_ATTEMPTS); attempt++) {
-    await job.replay.catchUp(job.scratch);
-    let caughtUpAt = clock.monotonic();
+    const previousMs = last.durationMs;
+    await catchUp();
+    const isFallingBehind = last.durationMs > Math.max(previousMs, CATCH_UP_INTERVAL_MS);
     const batches = attempt === 1 ? listTrackedKeys(job) : inspectAgain(job, changed);
     changed = [];
     for await (const keys of batches) {
@@ -210,10 +220,10 @@ async function replaceAllKeys(job: ReplaceJob, clock: Clock, onBatch: () => void
       const pending = keys.filter(({ state }) => state === "pending");
       if (pending[0] !== undefined) changed.push(...(await replaceKeys(job, pending[0].db, pending)));
       onBatch();
-      if (clock.monotonic() - caughtUpAt < CATCH_UP_INTERVAL_MS) continue;
-      await job.replay.catchUp(job.scratch);
-      caughtUpAt = clock.monotonic();
+      if (clock.monotonic() - last.endedAt > Math.max(CATCH_UP_INTERVAL_MS, 2 * last.durationMs))
+        await catchUp();
     }
+    if (isFallingBehind) break;
   }
   for (const key of changed)
     skipKey(job.outcome, key, key.isUncomparable === true ? "uncomparable" : "changing");
