@@ -65,7 +65,7 @@ async function createCluster(backup: object, options: { supervisor: boolean }) {
     /** Runs the commands of the newest incident's advice, without its fallback. */
     followAdvice: async () => {
       const [advice = ""] = (await readAdvice()).split(" to copy the missing keys back");
-      for (const command of advice.replace(/^run /, "").split(", and then ")) {
+      for (const command of advice.replace(/^.*?\brun /, "").split(", and then ")) {
         const args = command
           .replaceAll("'", "")
           .split(" ")
