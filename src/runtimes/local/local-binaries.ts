@@ -61,11 +61,11 @@ const VERSION_TIMEOUT_MS = 2_000;
 /**
  * A wrapper that raises its OOM score and then execs the given command. `oom_score_adj` exists only on Linux.
  * The wrapper also kills the command when standard input closes, so that no orphaned server remains if the
- * parent is killed.
+ * parent is killed. Like Redis, that watcher ignores the hangup of a terminal.
  */
 const EXPENDABLE_WRAPPER_SCRIPT = `{ echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null
 exec 3<&0
-( (cat <&3; kill -KILL $$) >/dev/null 2>&1 & )
+( trap '' HUP; (cat <&3; kill -KILL $$) >/dev/null 2>&1 & )
 exec "$0" "$@" 3<&- </dev/null`;
 
 /** Runs the server `$0` without root's privileges in the directory `$1`, which has the configuration `$2`. */

@@ -33,7 +33,6 @@ export function spawnScratchProcess(binary: BinaryInvocation, conf: string): Scr
       .setEncoding("utf8")
       .on("data", (chunk: string) => (output = (output + chunk).slice(-KEPT_OUTPUT_CHARS)));
   server.once("error", (error) => (cause = error));
-  stopWhenThisProcessDies(server);
   return {
     getExit() {
       const { exitCode: code, signalCode: exitSignal } = server;
@@ -42,17 +41,6 @@ export function spawnScratchProcess(binary: BinaryInvocation, conf: string): Scr
     },
     stop: () => stopChild(server),
   };
-}
-
-/** A server that outlived a killed command would hold a copy of the data in memory. The watcher's input ends with this process. */
-function stopWhenThisProcessDies(server: ChildProcess): void {
-  if (server.pid === undefined) return;
-  const watcher = spawn("/bin/sh", ["-c", 'read -r _; kill "$0"', String(server.pid)], {
-    env: {},
-    stdio: ["pipe", "ignore", "ignore"],
-  });
-  watcher.once("error", () => {}); // The server still works without it.
-  server.once("exit", () => watcher.kill("SIGKILL"));
 }
 
 /**
