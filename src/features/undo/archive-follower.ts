@@ -20,7 +20,7 @@ import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
 import type { FetchStoredFileRequest } from "../backup/verification/fetch-rdb.ts";
 import { readOwnChains } from "./own-chains.ts";
 import { findReplayPath, followChains, selectSegmentsAfter, type AofPosition } from "./plan-reading.ts";
-import { formatKeyOptions, type WriteFilter } from "./write-filter.ts";
+import { formatKeyRestore, type WriteFilter } from "./write-filter.ts";
 
 export interface ArchiveRequest extends BackupRepository, FetchStoredFileRequest {
   ctx: Context;
@@ -139,10 +139,9 @@ async function waitForPeriod({
 
 function adviseOnKeyRestore(chains: readonly ArchiveChain[], filter: WriteFilter): Advice {
   const before = filter.from - 1_000;
-  const keys = formatKeyOptions(filter);
-  const restore =
-    findAofChainsCoveringTime(chains, before).length > 0
-      ? vedette`restore --to-time ${formatArchiveTime(before)} ${keys}`
-      : advise`${vedette`restore ID ${keys}`} with an earlier backup from ${vedette`backup list`}`;
+  const restore = formatKeyRestore(
+    filter,
+    findAofChainsCoveringTime(chains, before).length > 0 ? before : null,
+  );
   return advise`run ${restore} to copy the missing keys back; --overwrite also replaces the changed keys, without their later writes`;
 }

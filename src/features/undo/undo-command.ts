@@ -21,7 +21,7 @@ import { isUndoIncomplete, undoWritesOperation } from "./undo-writes.ts";
 import {
   assertKnownCommands,
   createFutureError,
-  formatKeyOptions,
+  formatKeyRestore,
   parseWriteFilter,
   type WriteFilter,
 } from "./write-filter.ts";
@@ -111,7 +111,7 @@ export async function runUndoCommand(invocation: Invocation): Promise<number> {
 function createNoArchiveError(action: string, filter: WriteFilter): Error {
   return createRefusalError(
     `${action}: an undo needs the archive, and backup.pointInTime is not set`,
-    advise`run ${vedette`restore ID ${formatKeyOptions(filter)}`} with a backup from ${vedette`backup list`} to copy the missing keys back`,
+    advise`run ${formatKeyRestore(filter, null)} to copy the missing keys back`,
   );
 }
 

@@ -1,5 +1,5 @@
 import { UsageError } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
+import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import type { RedisCommandTable } from "../../redis/command-table.ts";
 import { matchesKeyPattern } from "../../redis/key-pattern.ts";
 import type { CliOptions } from "../../terminal/options.ts";
@@ -88,7 +88,10 @@ export function matchesKey(filter: WriteFilter, { db, name }: KeyRef): boolean {
   return matchesDatabase(filter, db) && matchesKeyPattern(filter.pattern, name);
 }
 
-/** Returns the options that select the filter's keys and databases in another command. */
-export function formatKeyOptions({ pattern, databases }: WriteFilter): string[] {
-  return ["--keys", String(pattern), ...(databases === null ? [] : ["--db", databases.join(",")])];
+/** Returns the key restore for the filter's keys and databases: from the archive at a time (Unix ms), or with null from a backup. */
+export function formatKeyRestore({ pattern, databases }: WriteFilter, time: number | null): Advice {
+  const keys = ["--keys", String(pattern), ...(databases === null ? [] : ["--db", databases.join(",")])];
+  return time === null
+    ? advise`${vedette`restore ID ${keys}`} with an earlier backup from ${vedette`backup list`}`
+    : advise`${vedette`restore --to-time ${formatArchiveTime(time)} ${keys}`}`;
 }
