@@ -188,11 +188,8 @@ it("restores a backup", async () => {
 });
 
 it("removes the master's node and applies a changed setting without losing writes", async () => {
-  // As in the guide: a fenced master would reject writes while its last replica restarts.
-  cluster.configure("durability: async\n");
-  await cluster.vedette("up", "--accept", "durability");
   await cluster.ensureMaster("redis-2");
-  cluster.configure("durability: async\nredis: { replicas: 1, config: { maxmemory: 300mb } }\n");
+  cluster.configure("redis: { replicas: 1, config: { maxmemory: 300mb } }\n");
   const reportsBefore = cluster.lostWriteCounts.length;
   const { lost, longestGapMs } = await measureWritesDuring(cluster, () => cluster.vedette("up"));
   expect(lost).toBe(0);
