@@ -88,7 +88,11 @@ export function matchesKey(filter: WriteFilter, { db, name }: KeyRef): boolean {
   return matchesDatabase(filter, db) && matchesKeyPattern(filter.pattern, name);
 }
 
-/** Returns the key restore for the filter's keys and databases: from the archive at a time (Unix ms), or with null from a backup. */
+/**
+ * Returns the `vedette restore --keys` command to suggest when an undo is not possible.
+ *
+ * @param time the time in the archive to restore from (Unix ms), or null to suggest a backup
+ */
 export function formatKeyRestore({ pattern, databases }: WriteFilter, time: number | null): Advice {
   const keys = ["--keys", String(pattern), ...(databases === null ? [] : ["--db", databases.join(",")])];
   return time === null
