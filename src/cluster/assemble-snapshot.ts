@@ -3,6 +3,7 @@ import { findServingMaster } from "./availability.ts";
 import { getRequiredFailoverVotes } from "./failover-readiness.ts";
 import type { Address, RedisStatus, ProcessAndStoredState, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { findRedisNodeIdAt, isSameNode } from "./cluster-view.ts";
+import { toStandbyStatus } from "./standby-status.ts";
 
 /**
  * Combines the runtime's facts and the status of each Redis node and Sentinel into a snapshot, deriving the
@@ -25,8 +26,11 @@ export function assembleSnapshot(
   const outdatedHosts = new Set(
     processes.flatMap(({ isHostOutdated, hostName }) => (isHostOutdated ? (hostName ?? []) : [])),
   );
+  const { standbyRecord: record = null, standbyProgress: progress = null } = facts;
+  const standby = toStandbyStatus(topology, { record, progress }, servers);
   return {
     ...facts,
+    ...(standby !== null && { standby }),
     ...(outdatedHosts.size > 0 && { outdatedHosts }),
     ...(excludedNodes.size > 0 && { excludedNodes }),
     ...(unreachableHosts.size > 0 && { unreachableHosts }),

@@ -9,7 +9,7 @@ import {
   checkUserSecrets,
 } from "./checks/access-checks.ts";
 import { checkMasterActivity } from "./checks/activity-checks.ts";
-import { checkDeploymentBestPractices } from "./checks/deployment-checks.ts";
+import { checkDeploymentBestPractices, checkSupervisorsRunning } from "./checks/deployment-checks.ts";
 import { checkApplicationOverload, checkClientCounts } from "./checks/application-load-checks.ts";
 import { checkBackups } from "./checks/backup-checks.ts";
 import {
@@ -42,6 +42,8 @@ import {
 } from "./checks/unfinished-operation-checks.ts";
 import { checkNodeScripts } from "./checks/node-script-checks.ts";
 import { checkServiceAddresses } from "./checks/service-address-checks.ts";
+import { checkStandby } from "./checks/standby-checks.ts";
+import type { StandbyStatus } from "./standby-status.ts";
 import { replaceStarvedFindings } from "./checks/starvation-checks.ts";
 import { canBeRunning } from "./host-status.ts";
 import { adaptActions } from "./adapt-remedy.ts";
@@ -102,7 +104,24 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     checkAllCertificatesExpired(view) ??
     (rootCa?.isClusterWide ? rootCa.finding : checkAllUnreachable(view));
   if (clusterWide !== null) return [...checkForeignListeners(view), clusterWide];
-  const all = [
+  const rootCaFinding = rootCa?.finding ?? null;
+  const all = (
+    snapshot.standby === undefined
+      ? runClusterChecks(view, { restore, rootCa: rootCaFinding })
+      : [...runStandbyChecks(view, snapshot.standby), rootCaFinding]
+  ).filter((finding) => finding !== null);
+  return mergeDuplicateFindings(all)
+    .filter((finding) => shouldReportFinding(snapshot, finding) && !isCausedByUnreachableHost(view, finding))
+    .filter((finding) => !isCausedByAdoptedMaster(view, finding))
+    .filter(({ node }) => node === null || !rootCa?.affected.includes(node))
+    .sort(compareBySeriousness);
+}
+
+function runClusterChecks(
+  view: SnapshotWithTopology,
+  { restore, rootCa }: Record<"restore" | "rootCa", Finding | null>,
+): (Finding | null)[] {
+  return [
     ...checkForeignListeners(view),
     ...checkUnreachableHosts(view),
     checkOutdatedHosts(view),
@@ -112,7 +131,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     checkMasterActivity(view),
     ...checkCertificateExpiry(view),
     checkCertificateRenewal(view),
-    rootCa?.finding ?? null,
+    rootCa,
     ...checkDataNodes(view),
     ...checkNodeScripts(view),
     ...checkRecentCrashLoops(view),
@@ -131,12 +150,25 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkUserSecrets(view),
     checkUnappliedChanges(view),
     ...checkDeploymentBestPractices(view),
-  ].filter((finding) => finding !== null);
-  return mergeDuplicateFindings(all)
-    .filter((finding) => shouldReportFinding(snapshot, finding) && !isCausedByUnreachableHost(view, finding))
-    .filter((finding) => !isCausedByAdoptedMaster(view, finding))
-    .filter(({ node }) => node === null || !rootCa?.affected.includes(node))
-    .sort(compareBySeriousness);
+  ];
+}
+
+/** Runs the checks that need neither a master nor Sentinels. */
+function runStandbyChecks(view: SnapshotWithTopology, standby: StandbyStatus): (Finding | null)[] {
+  return [
+    ...checkForeignListeners(view),
+    ...checkUnreachableHosts(view),
+    checkOutdatedHosts(view),
+    ...checkStandby(view, standby),
+    ...checkAnonymousAccess(view),
+    ...checkCertificateExpiry(view),
+    checkCertificateRenewal(view),
+    ...checkRecentCrashLoops(view),
+    ...checkSupervisorsRunning(view),
+    ...checkAuxServices(view),
+    checkAlertDelivery(view),
+    checkUnappliedChanges(view),
+  ];
 }
 
 /** Runs the checks that protect data and do not depend on the nodes' addresses. */

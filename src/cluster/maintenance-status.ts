@@ -7,6 +7,7 @@ import type { CrowdedNodes, MasterActivity } from "./node-activity-report.ts";
 import type { ScriptProblems } from "./node-scripts.ts";
 import type { AssessedSafetyCopy } from "./safety-copy.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
+import type { StandbyProgress, StandbyRecord } from "./standby-status.ts";
 import type { Advice } from "../base/remedy.ts";
 
 /** The state of a scheduled task and the outcome of its last run. Times are wall clock ms. */
@@ -242,6 +243,9 @@ export interface RecordedOperationsAndIncidents {
   crowdedNodes?: CrowdedNodes | null;
   /** Null or absent if no adoption is in progress. */
   externalMaster?: ExternalMasterStatus | null;
+  /** The stored values behind `Snapshot.standby`. */
+  standbyRecord?: StandbyRecord | null;
+  standbyProgress?: StandbyProgress | null;
   /** The recent incidents, including the acknowledged ones. Null or absent if there are none. */
   incidents?: Incident[] | null;
   /** Null or absent unless a switchover is scheduled, or the last scheduled one was dropped or failed. */

@@ -5,6 +5,7 @@ import type { NodeId } from "../config/topology.ts";
 import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
 import type { LoggedError, PortOwner, UnavailableCause, WaitCause } from "./node-causes.ts";
+import type { StandbyStatus } from "./standby-status.ts";
 
 /** The host and TCP port of a server. */
 
@@ -406,6 +407,8 @@ export interface Snapshot extends Omit<ProcessAndStoredState, "processes"> {
   quorum: Quorum;
   nodes: RedisStatus[];
   sentinels: SentinelStatus[];
+  /** Absent unless the cluster is a standby. */
+  standby?: StandbyStatus;
   /** Set if the observing process was waiting for a CPU most of the time, so that its timeouts prove nothing. */
   isObserverStarved?: true;
   /** The host of each node. Present only if the cluster spans several hosts and they are known. */

@@ -212,6 +212,7 @@ class TopologyResolver {
       baseDir: this.#sources.baseDir,
       stateDir: this.#stateDir,
       backup: settings.backup,
+      standby: settings.standby,
       proxy: settings.proxy,
       console: settings.console,
       monitoring: settings.monitoring,

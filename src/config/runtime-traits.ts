@@ -46,6 +46,8 @@ interface RuntimeTraits {
   removesRunningMaster: boolean;
   /** A master requests a failover when its host or pod shuts down. */
   switchesOverAtShutdown: boolean;
+  /** The nodes can reach a port of the supervisor, and the runtime can mark them as a standby. */
+  supportsStandby: boolean;
 }
 
 /** The traits of each runtime. */
@@ -66,6 +68,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     removesNodesBeforeUp: false,
     removesRunningMaster: false,
     switchesOverAtShutdown: false,
+    supportsStandby: true,
   },
   docker: {
     usesImages: true,
@@ -83,6 +86,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     removesNodesBeforeUp: false,
     removesRunningMaster: false,
     switchesOverAtShutdown: false,
+    supportsStandby: false,
   },
   kubernetes: {
     usesImages: true,
@@ -100,6 +104,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     removesNodesBeforeUp: false,
     removesRunningMaster: true,
     switchesOverAtShutdown: true,
+    supportsStandby: true,
   },
   hosts: {
     usesImages: false,
@@ -117,5 +122,6 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     removesNodesBeforeUp: true,
     removesRunningMaster: false,
     switchesOverAtShutdown: true,
+    supportsStandby: true,
   },
 };

@@ -11,6 +11,7 @@ import * as kubernetes from "./rules/kubernetes-rules.ts";
 import * as logs from "./rules/log-rules.ts";
 import type { ValidationRuleContext, ValidationRule } from "./rules/validation-rule.ts";
 import * as security from "./rules/security-rules.ts";
+import { checkStandby } from "./rules/standby-rules.ts";
 import { checkFailureDomains } from "./rules/zone-rules.ts";
 
 const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
@@ -66,6 +67,7 @@ const RULES: ValidationRule[] = [
   data.checkDirectoryOverlap,
   data.checkPersistenceEnabled,
   data.checkPointInTimePrerequisites,
+  checkStandby,
   checkRuntimeRules,
   logs.checkLogAccess,
   logs.checkLogDirOverlap,

@@ -16,6 +16,7 @@ import {
   PREVIOUS_BINARY_RECORD,
   SWITCHOVER_SCHEDULE_RECORD,
 } from "../state/state-records.ts";
+import { STANDBY_RECORD } from "../state/standby-records.ts";
 import { STOPPED_FILES_RECORD } from "../state/stop-record.ts";
 import { SWITCHOVER_RECORD } from "../state/switchover-record.ts";
 
@@ -34,6 +35,7 @@ export const DURABLE_RECORDS: readonly StateRecord<unknown>[] = [
   IMPORTED_BACKUP_ORIGINS_RECORD,
   DISMISSED_FINDINGS_RECORD,
   DESIRED_STATE_RECORD,
+  STANDBY_RECORD,
 ];
 
 /** Throws the error of a damaged record, so that an operation does not meet it halfway. */

@@ -45,6 +45,7 @@ import { EXTERNAL_MASTER_RECORD } from "../state/adoption-records.ts";
 import { KEY_CENSUS_RECORD, MEMORY_GROWTH_RECORD } from "../state/memory-records.ts";
 import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
+import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../state/standby-records.ts";
 import type { ClusterNode } from "../config/topology.ts";
 import {
   createObserveOptions,
@@ -276,6 +277,8 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     masterActivity: runtime.store.read(MASTER_ACTIVITY_RECORD),
     crowdedNodes: runtime.store.read(CROWDED_NODES_RECORD),
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD).catch(nullIfDamaged),
+    standbyRecord: runtime.store.read(STANDBY_RECORD).catch(nullIfDamaged),
+    standbyProgress: runtime.store.read(STANDBY_PROGRESS_RECORD),
     incidents: runtime.store.read(INCIDENTS_RECORD),
     switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD).catch(nullIfDamaged),
     backup: runtime.store.read(getScheduledRunRecord("backup")),

@@ -14,9 +14,8 @@ import { getUnitStartHint } from "./remediation-hints.ts";
  * disabled persistence. All are `info`, except a stopped supervisor and mixed versions.
  */
 export function checkDeploymentBestPractices(view: SnapshotWithTopology): Finding[] {
-  const { supervisor } = view.snapshot;
   return [
-    ...(supervisor.perHost ?? [supervisor]).map((each) => checkSupervisorRunning(view, each)),
+    ...checkSupervisorsRunning(view),
     checkFailoverPause(view),
     checkMixedVersions(view),
     checkSingleHost(view),
@@ -29,17 +28,25 @@ export function checkDeploymentBestPractices(view: SnapshotWithTopology): Findin
   ].filter((each) => each !== null);
 }
 
+/** Reports each supervisor that is stopped or hung. */
+export function checkSupervisorsRunning(view: SnapshotWithTopology): Finding[] {
+  const { supervisor } = view.snapshot;
+  return (supervisor.perHost ?? [supervisor]).flatMap((each) => checkSupervisorRunning(view, each) ?? []);
+}
+
 function checkSupervisorRunning(
-  { topology }: SnapshotWithTopology,
+  { topology, snapshot }: SnapshotWithTopology,
   { running, pid, hungSince, hostName, isUnitStopped }: SupervisorStatus,
 ): Finding | null {
   if (running) return null;
   const subject = hostName === undefined ? "the supervisor" : `the supervisor on host ${hostName}`;
   // On plain hosts, systemd restarts the nodes.
   const consequence =
-    hostName === undefined
-      ? "crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout"
-      : "while that host has the master, repairs and scheduled jobs do not run, and failover waits for Sentinel's down-after timeout";
+    snapshot.standby !== undefined
+      ? "it cannot feed the standby"
+      : hostName === undefined
+        ? "crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout"
+        : "while that host has the master, repairs and scheduled jobs do not run, and failover waits for Sentinel's down-after timeout";
   const state =
     hungSince === undefined
       ? "is not running"

@@ -8,6 +8,7 @@ import { RESOURCE_FINDINGS } from "./resource-findings.ts";
 import { SECURITY_FINDINGS } from "./security-findings.ts";
 import { SENTINEL_FINDINGS } from "./sentinel-findings.ts";
 import { SERVICE_FINDINGS } from "./service-findings.ts";
+import { STANDBY_FINDINGS } from "./standby-findings.ts";
 
 /** The definitions by topic, in the order of docs/reference/findings.md. */
 export const FINDING_TOPICS: Record<string, FindingTopic> = {
@@ -20,6 +21,7 @@ export const FINDING_TOPICS: Record<string, FindingTopic> = {
   Security: SECURITY_FINDINGS,
   "Supervisor, proxy and monitoring": SERVICE_FINDINGS,
   "Backups and restore": BACKUP_FINDINGS,
+  Standby: STANDBY_FINDINGS,
 };
 
 /** Every finding code. The codes are a stable interface: scripts and alerts refer to them. */
@@ -33,6 +35,7 @@ export const FINDINGS = {
   ...SECURITY_FINDINGS,
   ...SERVICE_FINDINGS,
   ...BACKUP_FINDINGS,
+  ...STANDBY_FINDINGS,
 };
 
 /** A code that `vedette status` or `vedette doctor` reports. */

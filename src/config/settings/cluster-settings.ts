@@ -15,6 +15,7 @@ import {
   defineFileKey,
   defineOnOffKey,
   defineOptionalKey,
+  defineRequiredKey,
   defineBooleanKey,
   keyWithDefault,
   defineSizeKey,
@@ -26,7 +27,7 @@ import { MONITORING_SECTION } from "./monitoring-settings.ts";
 import { CLUSTER_NAME_PATTERN, NAMING_SCHEMES } from "../names-and-addresses.ts";
 import { WORKLOAD_PROFILES, NODE_SIZES } from "./tuning-profiles.ts";
 import { PROXY_SECTION } from "./proxy-settings.ts";
-import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
+import { defineSection, optionalSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { SECURITY_SECTION } from "./security-keys.ts";
 import { AGENT_PORT_OFFSET, HOSTS_KEY } from "./host-settings.ts";
 import { hostSchema, portSchema, zodRequirementError, enumSchema, stringSchema } from "../value-schemas.ts";
@@ -124,6 +125,19 @@ const KEYS = {
   ),
   stateDir: defineDirectoryKey(".vedette", "The directory for data, logs and generated configuration files"),
   backup: BACKUP_SECTION,
+  /** Only a request: the state says whether the cluster is a standby (`Snapshot.standby`). */
+  standby: optionalSection(
+    defineSection(
+      {
+        of: defineRequiredKey(
+          () => stringSchema("the name of a cluster in the backup store", /^\w[\w.-]{0,71}$/),
+          "The cluster whose archive is followed, as `vedette backup list` names it",
+        ),
+      },
+      "Makes the cluster a read-only standby of another one, until `vedette promote`",
+      zodRequirementError("be a mapping such as { of: shop }"),
+    ),
+  ),
   profile: defineNullableKey(
     profilesSchema,
     "Presets of Redis directives for a workload; only cache evicts keys",

@@ -95,6 +95,10 @@ const chainFieldsSchema = z.object({
   damage: ChainDamage.optional(),
   /** The chain that continues this one without a gap, from a later base of the same server process. */
   successor: z.string().optional(),
+  /** The cluster's `backup.archiveInterval` at the last run, in ms. Absent in older manifests. */
+  intervalMs: countSchema.optional(),
+  /** Set if `vedette down` has archived the last write. It counts only while the chain is active. */
+  isFinal: z.literal(true).optional(),
   /** Why the chain was closed; null while it is active. */
   ended: z.string().nullable(),
 });

@@ -1,0 +1,100 @@
+import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  setting,
+  START_PROCESSES,
+  vedette,
+  type Advice,
+} from "../../base/remedy.ts";
+import { formatUtcTime } from "../../base/units.ts";
+import type { SnapshotWithTopology } from "../cluster-view.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import {
+  getSilenceLimitMs,
+  isReportCurrent,
+  isSourceArchiving,
+  type StandbyProblemKind,
+  type StandbyProgress,
+  type StandbyStatus,
+} from "../standby-status.ts";
+import { checkNodeAvailability } from "./availability-checks.ts";
+
+/** What ends each problem. The standby then continues by itself. */
+export const STANDBY_PROBLEM_ADVICE: Record<StandbyProblemKind, Advice> = {
+  store: "check the network and the credentials for the backup store; the standby then continues by itself",
+  source: advise`check that the source sets ${setting("backup.pointInTime", "true")} and uses this store; ${vedette`backup list`} shows the clusters in it`,
+  damage: advise`put the file back, or run ${vedette`backup verify`} at the source, which then starts a new archive chain`,
+  key: advise`set ${setting("backup.identityFile")} to the file with the private key of the source's backups, then run ${APPLY_CONFIG}`,
+  memory: advise`give the standby the source's ${setting("size")} or maxmemory in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
+  version: advise`give the standby the source's server version and modules, then run ${vedette`down`} and ${vedette`up`}`,
+  command: advise`give the standby the source's server version, modules and ${setting("redis.config")}, then run ${vedette`down`} and ${vedette`up`}; if it has them, find out who has changed the archive`,
+  nodes: START_PROCESSES,
+  other: advise`run ${vedette`logs supervisor`}`,
+};
+
+/** Checks a standby's lag and its data nodes. It has no master, and its Sentinels have nothing to monitor. */
+export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus): Finding[] {
+  const { snapshot } = view;
+  const phase = checkPhase(standby);
+  return [
+    ...(phase === null ? checkProgress(standby, snapshot.observedAt) : [phase]),
+    ...snapshot.nodes.map((node) => checkNodeAvailability(view, node)),
+  ].filter((finding) => finding !== null);
+}
+
+function checkPhase({ phase, source }: StandbyStatus): Finding | null {
+  if (phase === "following") return null;
+  if (phase === "detaching" || phase === "starting")
+    return createFinding("PROMOTION_UNFINISHED", "error", null, {
+      message: "the promotion of the standby is in progress or was interrupted",
+      action: advise`${vedette`promote`}, unless it is still running`,
+    });
+  return createFinding("STANDBY_STOPPED", "error", null, {
+    message: `the cluster does not follow ${source} yet`,
+    action: APPLY_CONFIG,
+  });
+}
+
+function checkProgress(standby: StandbyStatus, now: number): (Finding | null)[] {
+  const { progress, source } = standby;
+  if (progress === null || !isReportCurrent(progress, now))
+    return [
+      createFinding("STANDBY_STOPPED", "error", null, {
+        message: `no supervisor is feeding the standby; ${describeCompleteness(progress)}`,
+        action: advise`${START_PROCESSES}; if the problem remains, run ${vedette`logs supervisor`}`,
+      }),
+    ];
+  const { problem, archive } = progress;
+  const silence =
+    archive !== null && isSourceArchiving(standby, now) === false
+      ? createFinding("SOURCE_NOT_ARCHIVING", "warning", null, {
+          message: `${source} ${archive.isFinal ? "was shut down" : "has stopped archiving"}; its archive ends at ${formatUtcTime(archive.until)}`,
+          action: advise`check the source; to serve from this site instead, run ${vedette`promote`}`,
+        })
+      : null;
+  if (problem === null) return [checkLag(progress), silence];
+  const stopped = createFinding("STANDBY_STOPPED", "error", null, {
+    message: `the standby has stopped: ${problem.message}; ${describeCompleteness(progress)}`,
+    action: STANDBY_PROBLEM_ADVICE[problem.kind],
+  });
+  return [stopped, silence];
+}
+
+/** Compares two times of the source's clock, so a difference between the sites' clocks has no effect. */
+function checkLag(progress: StandbyProgress): Finding | null {
+  const { archive, completeUntil, positions, isReloading } = progress;
+  const isKnown = archive !== null && completeUntil !== null && Object.keys(positions).length > 0;
+  if (isKnown && archive.until - completeUntil <= getSilenceLimitMs(archive)) return null;
+  return createFinding("STANDBY_BEHIND", "warning", null, {
+    message: `the standby is ${isReloading ? "loading the source's data" : "behind the archive"}; ${describeCompleteness(progress)}`,
+    action: advise`wait until it has caught up; if ${vedette`status`} shows no progress, check the bandwidth to the backup store`,
+  });
+}
+
+/** Returns a clause that says up to which time a standby has its source's writes. */
+export function describeCompleteness(progress: StandbyProgress | null): string {
+  return progress?.completeUntil == null
+    ? "it has no data of the source yet"
+    : `it is complete up to ${formatUtcTime(progress.completeUntil)}`;
+}

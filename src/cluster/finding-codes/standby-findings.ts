@@ -1,0 +1,43 @@
+import type { FindingTopic } from "./finding-definition.ts";
+
+export const STANDBY_FINDINGS = {
+  PROMOTION_UNFINISHED: {
+    rank: 45,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["error"],
+    risk: "the cluster no longer follows its source, and has no failover yet",
+    meaning: "The promotion of a standby is in progress or was interrupted.",
+    action: "Wait for a running promotion to finish. After an interruption, run `vedette promote` again.",
+  },
+  STANDBY_STOPPED: {
+    rank: 72,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["error"],
+    risk: "a promotion would lose the source's later writes",
+    meaning:
+      "The standby cannot apply more of the archive, and has stopped at its last complete transaction. The message has the cause and the time.",
+    action: "Fix the cause in the message. The standby then continues by itself.",
+  },
+  SOURCE_NOT_ARCHIVING: {
+    rank: 74,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["warning"],
+    risk: "if the source still accepts writes, the standby does not get them",
+    meaning:
+      "The source of the standby was shut down, or has not archived for three of its archive intervals and at least 10 seconds.",
+    action: "Check the source. To serve from this site instead, run `vedette promote`.",
+  },
+  STANDBY_BEHIND: {
+    rank: 76,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["warning"],
+    risk: "a promotion takes longer, or loses writes if the backup store fails too",
+    meaning:
+      "The standby is loading its source's data, or lacks more than three archive intervals that the store has.",
+    action: "Wait until it has caught up. If it makes no progress, check the bandwidth to the backup store.",
+  },
+} satisfies FindingTopic;
