@@ -140,3 +140,11 @@ inhibit_rules:
     equal:
       - cluster
       - namespace
+  - source_matchers:
+      - alertname=~"VedetteStandbyBehind"
+    target_matchers:
+      - alertname=~"VedetteFindingError"
+      - code=~"STANDBY_STOPPED"
+    equal:
+      - cluster
+      - namespace

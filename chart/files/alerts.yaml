@@ -12,6 +12,13 @@ recordingRules:
       or (up{job=~"redis|redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0) + on (cluster, namespace, instance) group_left ()
         max by (cluster, namespace, instance) (label_replace(vedette_node_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}, "instance", "$1", "node", "(.+)"))
       or (up{job=~"redis|redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0 and scrape_duration_seconds{job=~"redis|redis-sentinel", cluster="${cluster}", namespace="${namespace}"} > 4.5)
+  - record: cluster:redis_standby:bool
+    expr: |-
+      min by (cluster, namespace) (vedette_standby{job="vedette", cluster="${cluster}", namespace="${namespace}"})
+      or 0 * max by (cluster, namespace) (redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1)
+      or (max by (cluster, namespace) (last_over_time(cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"}[1d])) and on (cluster, namespace) up{job="redis", cluster="${cluster}", namespace="${namespace}"})
+  - record: cluster:redis_standby:max15m
+    expr: max_over_time(cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"}[15m])
   - record: cluster:redis_write_failure:info
     expr: |-
       group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette", cluster="${cluster}", namespace="${namespace}"}
@@ -65,9 +72,10 @@ alerts:
   - rule:
       alert: RedisWritesFailing
       expr: |-
-        group by (cluster, namespace) (cluster:redis_write_failure:info{cluster="${cluster}", namespace="${namespace}"})
+        (group by (cluster, namespace) (cluster:redis_write_failure:info{cluster="${cluster}", namespace="${namespace}"})
         or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisWritesFailing", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_available{job="vedette", check="writes", cluster="${cluster}", namespace="${namespace}"} or redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1))
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_available{job="vedette", check="writes", cluster="${cluster}", namespace="${namespace}"} or redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1)))
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 10s
       labels:
         severity: critical
@@ -78,9 +86,10 @@ alerts:
   - rule:
       alert: RedisEndpointFailing
       expr: |-
-        group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette", cluster="${cluster}", namespace="${namespace}"})
+        (group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette", cluster="${cluster}", namespace="${namespace}"})
         or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEndpointFailing", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_available{job="vedette", check="endpoints", cluster="${cluster}", namespace="${namespace}"}))
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_available{job="vedette", check="endpoints", cluster="${cluster}", namespace="${namespace}"})))
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 10s
       labels:
         severity: critical
@@ -91,10 +100,11 @@ alerts:
   - rule:
       alert: RedisNoMaster
       expr: |-
-        group by (cluster, namespace) (up{job="redis", cluster="${cluster}", namespace="${namespace}"})
+        (group by (cluster, namespace) (up{job="redis", cluster="${cluster}", namespace="${namespace}"})
         unless on (cluster, namespace) redis:is_master{cluster="${cluster}", namespace="${namespace}"} == 1
         unless on (cluster, namespace) (up{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0 and on (cluster, namespace) redis_sentinel_master_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 1)
-        unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="${cluster}", namespace="${namespace}"} == 1
+        unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="${cluster}", namespace="${namespace}"} == 1)
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 30s
       labels:
         severity: critical
@@ -118,11 +128,12 @@ alerts:
   - rule:
       alert: RedisSentinelQuorumLost
       expr: |-
-        max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}) == 0
+        (max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}) == 0
         or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}) < ${majority}
           unless on (cluster, namespace) redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 1)
         or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelQuorumLost", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}))
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"})))
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 30s
       labels:
         severity: critical
@@ -162,10 +173,11 @@ alerts:
   - rule:
       alert: RedisHostDown
       expr: |-
-        group by (cluster, namespace, host) (up{job="vedette", host!="", cluster="${cluster}", namespace="${namespace}"} == 0
+        (group by (cluster, namespace, host) (up{job="vedette", host!="", cluster="${cluster}", namespace="${namespace}"} == 0
         and on (cluster, namespace, host) redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0)
         or on (cluster, namespace, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisHostDown", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace, host) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, host) (redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"}))
+          and on (cluster, namespace, host) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, host) (redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"})))
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 45s
       labels:
         severity: warning
@@ -191,10 +203,11 @@ alerts:
   - rule:
       alert: RedisSentinelDown
       expr: |-
-        redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0
+        (redis:node_up{job="redis-sentinel", cluster="${cluster}", namespace="${namespace}"} == 0
         unless on (cluster, namespace, instance) label_replace(vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"} == 0, "instance", "$1", "node", "(.+)")
         or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelDown", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis:node_up{cluster="${cluster}", namespace="${namespace}"}))
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis:node_up{cluster="${cluster}", namespace="${namespace}"})))
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 1m
       labels:
         severity: warning
@@ -218,9 +231,10 @@ alerts:
   - rule:
       alert: RedisReplicaLinkDown
       expr: |-
-        redis_master_link_up{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0
+        (redis_master_link_up{job="redis", cluster="${cluster}", namespace="${namespace}"} == 0
         or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkDown", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1)))
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 1m
       labels:
         severity: warning
@@ -280,10 +294,11 @@ alerts:
   - rule:
       alert: RedisFullResyncs
       expr: |-
-        increase(redis_replica_resyncs_full{job="redis", cluster="${cluster}", namespace="${namespace}"}[15m]) > ${threshold} * ${replicas}
+        (increase(redis_replica_resyncs_full{job="redis", cluster="${cluster}", namespace="${namespace}"}[15m]) > ${threshold} * ${replicas}
         and redis_replica_resyncs_full{job="redis", cluster="${cluster}", namespace="${namespace}"} > ${threshold} * ${replicas}
         or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFullResyncs", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1)))
+        unless on (cluster, namespace) cluster:redis_standby:max15m{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 0ms
       labels:
         severity: warning
@@ -296,10 +311,11 @@ alerts:
   - rule:
       alert: RedisReplicaLinkFlapping
       expr: |-
-        increase(redis_replica_partial_resync_accepted{job="redis", cluster="${cluster}", namespace="${namespace}"}[15m]) > ${threshold} * ${replicas}
+        (increase(redis_replica_partial_resync_accepted{job="redis", cluster="${cluster}", namespace="${namespace}"}[15m]) > ${threshold} * ${replicas}
         unless on (cluster, namespace) resets(redis_uptime_in_seconds{job="redis", cluster="${cluster}", namespace="${namespace}"}[15m]) > 0
         or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkFlapping", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1))
+          and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace, instance) (redis_up{cluster="${cluster}", namespace="${namespace}"} == 1)))
+        unless on (cluster, namespace) cluster:redis_standby:max15m{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 0ms
       labels:
         severity: warning
@@ -508,9 +524,10 @@ alerts:
   - rule:
       alert: VedetteBackupFailed
       expr: |-
-        max by (cluster, namespace) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED", cluster="${cluster}", namespace="${namespace}"} > 0 or vedette_incident{job="vedette", kind="archive-damage", cluster="${cluster}", namespace="${namespace}"} > 0)
+        (max by (cluster, namespace) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED", cluster="${cluster}", namespace="${namespace}"} > 0 or vedette_incident{job="vedette", kind="archive-damage", cluster="${cluster}", namespace="${namespace}"} > 0)
         or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"})))
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 1m
       labels:
         severity: warning
@@ -521,11 +538,12 @@ alerts:
   - rule:
       alert: VedetteBackupOld
       expr: |-
-        time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
+        (time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
         or time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"}) > ${threshold} unless on (cluster, namespace) max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
         or max by (cluster, namespace) (max_over_time(up{job="vedette", cluster="${cluster}", namespace="${namespace}"}[1h] offset ${threshold}s)) unless on (cluster, namespace) max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
         or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
+          and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"})))
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 5m
       labels:
         severity: warning
@@ -535,9 +553,22 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteBackupOld"
     threshold: 604800
     cacheExpr: |-
-      time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
+      (time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="${cluster}", namespace="${namespace}"})
       or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing", cluster="${cluster}", namespace="${namespace}"})
-        and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
+        and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="${cluster}", namespace="${namespace}"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"})))
+      unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
+  - rule:
+      alert: VedetteStandbyBehind
+      expr: |-
+        group by (cluster, namespace) (vedette_findings{job="vedette", code=~"STANDBY_STOPPED|STANDBY_BEHIND|SOURCE_NOT_ARCHIVING", cluster="${cluster}", namespace="${namespace}"} > 0
+        or (cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1 unless on (cluster, namespace) vedette_standby{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: the standby {{ $labels.cluster }} is stopped or behind, or its source has stopped archiving
+        description: A promotion now could lose the source's recent writes. Run `vedette status` to see the cause, and the time up to which the standby is complete.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteStandbyBehind"
   - rule:
       alert: VedetteMemoryLow
       expr: |-
@@ -617,7 +648,9 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteLossUnknown"
   - rule:
       alert: VedetteNodeStopped
-      expr: max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}) == 0
+      expr: |-
+        (max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", cluster="${cluster}", namespace="${namespace}"}) == 0)
+        unless on (cluster, namespace) cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1
       for: 1m
       labels:
         severity: info
@@ -678,6 +711,7 @@ runbooks:
   VedetteKeyCountDrop: lost-data.md
   VedetteBackupFailed: backup-failed.md
   VedetteBackupOld: backup-failed.md
+  VedetteStandbyBehind: standby-behind.md
   VedetteMemoryLow: memory-full.md#the-host-is-out-of-memory
   VedetteCertificateExpires: rotate-secrets.md#a-certificate-expires
   VedetteAlertsUndelivered: monitoring-down.md
@@ -1120,6 +1154,32 @@ inhibitRules:
       - name: code
         matchType: =~
         value: TWO_MASTERS|STALE_MASTER
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
+    equal:
+      - cluster
+      - namespace
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: VedetteStandbyBehind
+      - name: cluster
+        matchType: =
+        value: ${cluster}
+      - name: namespace
+        matchType: =
+        value: ${namespace}
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: VedetteFindingError
+      - name: code
+        matchType: =~
+        value: STANDBY_STOPPED
       - name: cluster
         matchType: =
         value: ${cluster}

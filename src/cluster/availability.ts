@@ -218,6 +218,12 @@ function describeUnusableSnapshot(snapshot: Snapshot): string | null {
     : describeInconclusive(inconclusive);
 }
 
+/** Returns why all three answers are no on a standby, or null once a promotion has made a node master. */
+function describeReadOnlyStandby({ standby }: Snapshot): string | null {
+  if (standby === undefined || standby.phase === "starting") return null;
+  return `the cluster is a read-only standby of ${standby.source}`;
+}
+
 /** Returns the address of the master that the Sentinels report if it is not a node of this cluster. */
 function findUnmanagedMaster(snapshot: Snapshot): Address | null {
   if (findServingMaster(snapshot) !== null) return null;
@@ -252,6 +258,8 @@ export function selectWriteTarget(snapshot: Snapshot): WriteProbePlan {
  * loading or a replica. Otherwise returns the server to probe. The snapshot must be current.
  */
 export function planWriteProbe(snapshot: Snapshot): WriteProbePlan {
+  const standby = describeReadOnlyStandby(snapshot);
+  if (standby !== null) return { answer: createNoMasterWrites(standby) };
   const unusable = describeUnusableSnapshot(snapshot);
   if (unusable !== null) return { answer: createUnknownWrites(null, unusable) };
   const target = selectWriteTarget(snapshot);
@@ -267,10 +275,13 @@ export function planWriteProbe(snapshot: Snapshot): WriteProbePlan {
 
 function evaluateWritesWithoutMaster(snapshot: Snapshot): WriteAvailability {
   const candidates = snapshot.nodes.filter((node) => node.role !== "replica" && !isStopped(node));
-  if (candidates.length === 0)
-    return { ...createUnknownWrites(null, "no node is running as master"), ok: false, cause: "no-master" };
+  if (candidates.length === 0) return createNoMasterWrites("no node is running as master");
   const names = formatList(candidates.map(({ node }) => node));
   return createUnknownWrites(null, `${describeMissingMaster(snapshot)}; the candidates are ${names}`);
+}
+
+function createNoMasterWrites(reason: string): WriteAvailability {
+  return { ...createUnknownWrites(null, reason), ok: false, cause: "no-master" };
 }
 
 function describeUnmanagedMaster({ host, port }: Address): string {
@@ -350,6 +361,8 @@ export function createUnknownWrites(node: string | null, reason: string): WriteA
  * Sentinel is enough, and one that reports another node is enough to misdirect clients.
  */
 export function evaluateDiscovery(topology: Topology, snapshot: Snapshot): AvailabilityAnswer {
+  const standby = describeReadOnlyStandby(snapshot);
+  if (standby !== null) return answerNo(standby);
   const lost = snapshot.changedServices?.find(({ usedAddress }) =>
     snapshot.sentinels.some(({ master }) => master?.host === usedAddress),
   );
@@ -382,6 +395,8 @@ export function evaluateDiscovery(topology: Topology, snapshot: Snapshot): Avail
 /** Answers whether the Sentinels would promote a replica if the master failed now. */
 export function evaluateFailover(topology: Topology, snapshot: Snapshot): AvailabilityAnswer {
   const { pause, observedAt, nodes, sentinels, quorum } = snapshot;
+  const standby = describeReadOnlyStandby(snapshot);
+  if (standby !== null) return answerNo(standby);
   const unusable = describeUnusableSnapshot(snapshot);
   if (unusable !== null) return answerUnknown(unusable);
   if (pause !== null) return answerNo(describeFailoverPause(pause, observedAt));

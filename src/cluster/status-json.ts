@@ -16,6 +16,7 @@ import type {
   Quorum,
 } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
+import { toStandbyJson, type StandbyJson } from "./standby-summary.ts";
 import { toSwitchoverScheduleJson, type SwitchoverScheduleJson } from "./switchover-schedule.ts";
 import { listOpenIncidents, toIncidentJson, type IncidentJson } from "./incident.ts";
 
@@ -44,6 +45,8 @@ export interface StatusJson extends SentinelConsensusJson {
   discovery: AvailabilityAnswer;
   /** Whether the Sentinels would promote a replica if the master failed now. */
   failover: AvailabilityAnswer;
+  /** Null unless the cluster is a standby. A healthy standby has no master, and answers no to the three questions above. */
+  standby: StandbyJson | null;
   /** The entries in `hosts`. Empty with other runtimes. */
   hosts: HostJson[];
   /** All configured data nodes, running or not. */
@@ -160,6 +163,7 @@ export function toStatusJson(
     },
     discovery,
     failover,
+    standby: snapshot.standby === undefined ? null : toStandbyJson(snapshot.standby, snapshot.observedAt),
     master: snapshot.master === null ? null : toNamedAddress(topology, snapshot.master),
     epoch: snapshot.epoch,
     quorum: {

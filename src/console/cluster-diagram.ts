@@ -4,6 +4,7 @@ import { findServingMaster } from "../cluster/availability.ts";
 import { hasNoFreeSlot } from "../cluster/client-limits.ts";
 import { predictNextMaster } from "../cluster/failover-candidates.ts";
 import type { RedisStatus } from "../cluster/snapshot.ts";
+import { isParked } from "../cluster/standby-summary.ts";
 import { formatNodeOrAddress } from "../cluster/cluster-view.ts";
 import { usesBridgeNetwork, type NodeId, type Topology } from "../config/topology.ts";
 import { describeUnresponsiveNode, type UnresponsiveNode } from "./cluster-poller.ts";
@@ -38,7 +39,7 @@ export function renderClusterDiagram(
   hasLinks: boolean,
 ): Html {
   const getHref = (id: NodeId) => (hasLinks ? getNodeUrl(id) : null);
-  const { nodes, sentinels, master, quorum } = snapshot;
+  const { nodes, sentinels, master, quorum, standby } = snapshot;
   // The write answer has no node while it is unknown, but the last snapshot may still show the master.
   const servingMaster = writes.node ?? findServingMaster(snapshot);
   const masterNode = nodes.find(({ node }) => node === servingMaster) ?? null;
@@ -71,19 +72,32 @@ export function renderClusterDiagram(
           ...(writes.ok === false &&
             masterNode.state === "up" && { tone: "bad", statusText: "master, writes fail" }),
         };
-  return html`<div class="${hasManyNodes ? "cluster many" : "cluster"}">
-    <div class="copies">
-      ${renderNodeBox(masterBox, unresponsive)}
-      <ul>
-        ${others.map(
-          (replica) =>
-            html`<li class="${isLinked(replica) ? "" : "broken"}">
-              <small>${formatLag(replica)}</small>
-              ${renderNodeBox(toNodeBox(replica), unresponsive)}
-            </li>`,
-        )}
-      </ul>
-    </div>
+  const rootBox: NodeBox =
+    standby === undefined || masterNode !== null
+      ? masterBox
+      : {
+          node: standby.source,
+          tone: "sentinel",
+          statusText: "the source's archive",
+          hostLabel: null,
+          href: null,
+        };
+  const classes = hasManyNodes ? "cluster many" : "cluster";
+  const copies = html`<div class="copies">
+    ${renderNodeBox(rootBox, unresponsive)}
+    <ul>
+      ${others.map(
+        (replica) =>
+          html`<li class="${isLinked(replica) ? "" : "broken"}">
+            <small>${formatLag(replica)}</small>
+            ${renderNodeBox(toNodeBox(replica), unresponsive)}
+          </li>`,
+      )}
+    </ul>
+  </div>`;
+  if (standby !== undefined) return html`<div class="${classes}">${copies}</div>`;
+  return html`<div class="${classes}">
+    ${copies}
     <div class="votes">
       <p>${quorum.reachable} of ${sentinels.length} Sentinels reachable, ${quorum.needed} needed</p>
       <ul>
@@ -108,14 +122,12 @@ function getNodeTone({ state, fenced, link }: RedisStatus): NodeBox["tone"] {
   return link === null || link === "up" ? "good" : "poor";
 }
 
-function describeNodeState(
-  { node, state, fenced, link, role }: RedisStatus,
-  isMaster: boolean,
-  failoverCandidate: NodeId | null,
-): string {
+function describeNodeState(status: RedisStatus, isMaster: boolean, failoverCandidate: NodeId | null): string {
+  const { node, state, fenced, link, role } = status;
   if (state !== "up") return state;
   if (isMaster) return fenced ? "master, rejects writes" : "master";
   if (role !== "replica") return "master, not confirmed by the Sentinels";
+  if (isParked(status)) return "replica, parked";
   if (link !== "up") return link === "sync" ? "replica, full resync" : "replica, link down";
   return node === failoverCandidate ? "replica, failover candidate" : "replica";
 }

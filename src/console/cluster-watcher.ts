@@ -143,6 +143,11 @@ export class ConsolePageModelProvider {
     return this.addLatestData(await this.buildLiveView());
   }
 
+  /** Returns true if the last poll found a standby. It does not poll. */
+  isStandby(): boolean {
+    return this.latest?.view.snapshot.standby !== undefined;
+  }
+
   /** Returns a view in which `part` is current, or null if loading it takes too long. */
   async getRefreshedView(part: RefreshablePart): Promise<ConsolePageModel | null> {
     const view = await this.getView();

@@ -94,6 +94,7 @@ function createApp(
     follow: async function* () {},
     getLiveView: async () => view,
     getRefreshedView: async () => view,
+    isStandby: () => false,
     events: async function* () {},
     getKeyPrefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
     getMonthReport: async () => null,

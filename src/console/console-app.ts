@@ -108,13 +108,19 @@ export function createConsoleApp(
     request.header("cache-control", "no-store");
     return next();
   });
-  const jobMenu = renderJobMenu(deps.exposure !== "direct");
   app.use(contextStorage(), (request, next) => {
     const isLoggedIn = sessions.find(request)?.role === "operator";
     const login = isLoggedIn ? "active" : deps.exposure === "viewer" ? "impossible" : "possible";
-    const menu = canRunJobs(request) ? jobMenu : null;
-    const masthead = renderMasthead(topology.name, new URL(request.req.url), menu, login);
-    request.set("frame", { cluster: topology.name, masthead });
+    request.set("frame", {
+      cluster: topology.name,
+      // A getter, so that the menu follows the observation that the page has waited for.
+      get masthead() {
+        const menu = canRunJobs(request)
+          ? renderJobMenu(deps.exposure !== "direct", watcher.isStandby())
+          : null;
+        return renderMasthead(topology.name, new URL(request.req.url), menu, login);
+      },
+    });
     return next();
   });
   app.use(

@@ -57,11 +57,13 @@ const JOB_STATE_LABELS: Record<ConsoleJobStatus["state"], string> = {
  * starts at its incident instead.
  *
  * @param isInPod omits `up`, which cannot run in a Kubernetes pod
+ * @param isStandby omits every other action, because a standby refuses it
  */
-export function renderJobMenu(isInPod: boolean): Html {
+export function renderJobMenu(isInPod: boolean, isStandby: boolean): Html | null {
   const jobs = Object.entries(JOB_DEFINITIONS).filter(
-    ([name]) => name !== "acknowledge" && !(isInPod && name === "up"),
+    ([name]) => name !== "acknowledge" && !(name === "up" ? isInPod : isStandby),
   );
+  if (jobs.length === 0) return null;
   return html`<button class="button" popovertarget="job-menu">Actions</button>
     <nav class="job-menu" id="job-menu" popover aria-label="Actions">
       ${jobs.map(([name, { title, description, severity }]) =>
@@ -87,6 +89,7 @@ export function renderNodeActions(
   nodeId: NodeId,
   { view: { snapshot }, canRunJobs }: { view: Pick<ConsolePageModel, "snapshot">; canRunJobs: boolean },
 ): Html {
+  if (snapshot.standby !== undefined) return html`<p>A standby has no actions for a single node.</p>`;
   if (!canRunJobs) return html`<p>This session is read-only; log in with the password to run actions.</p>`;
   const dataNode = snapshot.nodes.find(({ node }) => node === nodeId);
   const sentinel = snapshot.sentinels.find(({ node }) => node === nodeId);

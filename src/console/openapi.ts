@@ -128,6 +128,13 @@ export const statusResponseSchema = z.strictObject({
   }),
   discovery: answerSchema,
   failover: answerSchema,
+  standby: z
+    .strictObject({
+      source: stringSchema,
+      completeUntil: timestampSchema.nullable(),
+      sourceArchiving: z.boolean().nullable(),
+    })
+    .nullable(),
   master: namedAddressSchema,
   epoch: nullableNumberSchema,
   quorum: z.strictObject({ ok: z.boolean(), needed: z.number(), reachable: z.number() }),
@@ -270,7 +277,10 @@ export function buildOpenApiDocument(cluster: string) {
         "A stream of new events; each `data` field is one object in the format of `vedette history --follow --json`",
         { ...API_ERROR_RESPONSES, 200: { description: "Server-sent events", content: stream } },
       ),
-      "/readiness": createGetPath("Check that the master accepts writes", HEALTH_CHECK_RESPONSES),
+      "/readiness": createGetPath(
+        "Check that the master accepts writes; a standby fails this check",
+        HEALTH_CHECK_RESPONSES,
+      ),
       "/liveness": createGetPath("Check that the console is running", { 200: HEALTH_CHECK_RESPONSES[200] }),
       "/primary/{node}": createGetPath(
         "Check that the node is the master, accepts writes and cannot have been replaced",

@@ -1,5 +1,4 @@
 import { stringify } from "yaml";
-import { keepFiringWithoutData } from "../../src/render/monitoring/missing-data.ts";
 import { ALERT_DEFAULTS, ALERT_NAMES } from "../../src/config/settings/alert-defaults.ts";
 import type { MonitoringSettings } from "../../src/config/settings/monitoring-settings.ts";
 import {
@@ -14,7 +13,7 @@ import {
   getRunbookUrl,
   toPrometheusAlertRule,
 } from "../../src/render/monitoring/prometheus-config.ts";
-import { scopePromql, scopeRule } from "../../src/render/monitoring/promql-scope.ts";
+import { scopeRule } from "../../src/render/monitoring/promql-scope.ts";
 import { buildRecordingRules } from "../../src/render/monitoring/recording-rules.ts";
 import { createPromqlRangeWindows, formatPromDuration } from "../../src/render/monitoring/rule-timing.ts";
 
@@ -39,10 +38,12 @@ export function renderAlertsFile(monitoring: MonitoringSettings): string {
       }),
     );
     const rule = { alert, expr, severity, for: formatPromDuration(forMs), ...template };
+    const render = (text: string) =>
+      scopeRule(toPrometheusAlertRule({ ...rule, expr: text }, getRunbookUrl(monitoring, alert)), SCOPE);
     return {
-      rule: scopeRule(toPrometheusAlertRule(rule, getRunbookUrl(monitoring, alert)), SCOPE),
+      rule: render(expr),
       ...(threshold != null && { threshold }),
-      ...(cacheExpr !== expr && { cacheExpr: scopePromql(keepFiringWithoutData(alert, cacheExpr), SCOPE) }),
+      ...(cacheExpr !== expr && { cacheExpr: render(cacheExpr).expr }),
       ...(FULL_MEMORY_ALERTS.has(alert) && { omittedForCache: true }),
       ...(REPLICATION_ALERTS.has(alert) && { requiresReplicas: true }),
     };

@@ -15,6 +15,11 @@ import type {
 import { evaluateAvailability, planWriteProbe, type Availability } from "../../src/cluster/availability.ts";
 import type { Directive, RedisNode, SentinelNode, Topology } from "../../src/config/topology.ts";
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
+import {
+  PARKED_ADDRESS,
+  type StandbyProgress,
+  type StandbyStatus,
+} from "../../src/cluster/standby-status.ts";
 import { markWrongMasters } from "../../src/cluster/assemble-snapshot.ts";
 
 /**
@@ -37,6 +42,38 @@ export function buildDefaultCluster(): ClusterBuilder {
     .replica("redis-slave-3")
     .sentinels(3);
 }
+
+/**
+ * Returns a builder for a healthy standby of `shop` that is complete up to four seconds ago. `redis-1` is fed, `redis-2`
+ * replicates from it, and the Sentinels are stopped.
+ */
+export function buildStandbyCluster(
+  progress: Partial<StandbyProgress> = {},
+  follower: Partial<RedisStatus> = {},
+): ClusterBuilder {
+  const until = FIXTURE_NOW - 4_000;
+  const position = { replId: "5f1c", offset: 1_234_567, completeUntil: until, lastWriteAt: until };
+  const builder = createClusterBuilder()
+    .replica("redis-1", { replicaOf: { host: HOST, port: 40_123 }, lagBytes: null })
+    .replica("redis-2", { lagBytes: null, ...follower });
+  for (const index of [1, 2, 3]) builder.sentinelDown(`redis-sentinel-${index}`, { shouldRun: false });
+  return builder.standby({
+    progress: {
+      at: FIXTURE_NOW - 1_000,
+      archive: { mark: "1", until, changedAt: until, intervalMs: 10_000, isFinal: false },
+      fedNode: "redis-1",
+      positions: { "redis-1": position, "redis-2": position },
+      completeUntil: until,
+      isCaughtUp: true,
+      isReloading: false,
+      problem: null,
+      ...progress,
+    },
+  });
+}
+
+/** The status overrides for a standby's node that replicates from nothing. */
+export const PARKED_STATUS = { link: "down", lagSeconds: null, replicaOf: PARKED_ADDRESS } as const;
 
 const HOST = "127.0.0.1";
 /** The fixed current time of the fixtures, 2026-01-02T03:04:05.678Z, in Unix ms. */
@@ -61,6 +98,7 @@ class ClusterBuilder {
   };
   private operationStatus: RunningOperationStatus | null = null;
   private pauseStatus: FailoverPauseStatus | null = null;
+  private standbyStatus: StandbyStatus | undefined;
   private masterOverride: Snapshot["master"] | undefined;
   private readonly foreignReplicas: SentinelStatus["replicas"] = [];
 
@@ -145,6 +183,17 @@ class ClusterBuilder {
   paused(reason = "new kernel"): this {
     this.pauseStatus = { by: "ann", reason, since: FIXTURE_NOW - 120_000, until: FIXTURE_NOW + 1_680_000 };
     for (const entry of this.sentinelEntries) entry.status = { downAfterMs: 1_800_000, ...entry.status };
+    return this;
+  }
+
+  standby(status: Partial<StandbyStatus>): this {
+    this.standbyStatus = {
+      source: "shop",
+      phase: "following",
+      progress: null,
+      ...this.standbyStatus,
+      ...status,
+    };
     return this;
   }
 
@@ -255,6 +304,7 @@ class ClusterBuilder {
       },
       monitoring: null,
       proxy: null,
+      standby: null,
       console: null,
       lostWrites: { maxBytes: 1024 ** 3, keepMs: 30 * 86_400_000 },
       slo: { writeGapMs: 10_000, lostWrites: 0 },
@@ -286,6 +336,7 @@ class ClusterBuilder {
       operation: this.operationStatus,
       pause: this.pauseStatus,
       auxServices: [],
+      ...(this.standbyStatus && { standby: this.standbyStatus }),
     };
   }
 

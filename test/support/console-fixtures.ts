@@ -283,6 +283,7 @@ export function createFixtureConsole(topology: Topology, view: ConsolePageModel)
     },
     {
       getView: async () => state.view,
+      isStandby: () => state.view.snapshot.standby !== undefined,
       getLiveView: async () => state.view,
       getRefreshedView: async () => state.view,
       async *follow(signal) {

@@ -16,6 +16,13 @@ groups:
           or (up{job=~"redis|redis-sentinel", cluster="mymaster"} == 0) + on (cluster, namespace, instance) group_left ()
             max by (cluster, namespace, instance) (label_replace(vedette_node_up{job="vedette", cluster="mymaster"}, "instance", "$1", "node", "(.+)"))
           or (up{job=~"redis|redis-sentinel", cluster="mymaster"} == 0 and scrape_duration_seconds{job=~"redis|redis-sentinel", cluster="mymaster"} > 4.5)
+      - record: cluster:redis_standby:bool
+        expr: |-
+          min by (cluster, namespace) (vedette_standby{job="vedette", cluster="mymaster"})
+          or 0 * max by (cluster, namespace) (redis:is_master{cluster="mymaster"} == 1)
+          or (max by (cluster, namespace) (last_over_time(cluster:redis_standby:bool{cluster="mymaster"}[1d])) and on (cluster, namespace) up{job="redis", cluster="mymaster"})
+      - record: cluster:redis_standby:max15m
+        expr: max_over_time(cluster:redis_standby:bool{cluster="mymaster"}[15m])
       - record: cluster:redis_write_failure:info
         expr: |-
           group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette", cluster="mymaster"}
@@ -67,9 +74,10 @@ groups:
         expr: sum by (cluster, namespace) (redis:client_commands:rate1m{cluster="mymaster"})
       - alert: RedisWritesFailing
         expr: |-
-          group by (cluster, namespace) (cluster:redis_write_failure:info{cluster="mymaster"})
+          (group by (cluster, namespace) (cluster:redis_write_failure:info{cluster="mymaster"})
           or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisWritesFailing", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_available{job="vedette", check="writes", cluster="mymaster"} or redis:is_master{cluster="mymaster"} == 1))
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_available{job="vedette", check="writes", cluster="mymaster"} or redis:is_master{cluster="mymaster"} == 1)))
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 10s
         labels:
           severity: critical
@@ -79,9 +87,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/master-down.md
       - alert: RedisEndpointFailing
         expr: |-
-          group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette", cluster="mymaster"})
+          (group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette", cluster="mymaster"})
           or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEndpointFailing", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_available{job="vedette", check="endpoints", cluster="mymaster"}))
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_available{job="vedette", check="endpoints", cluster="mymaster"})))
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 10s
         labels:
           severity: critical
@@ -91,10 +100,11 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/master-down.md#one-address-fails
       - alert: RedisNoMaster
         expr: |-
-          group by (cluster, namespace) (up{job="redis", cluster="mymaster"})
+          (group by (cluster, namespace) (up{job="redis", cluster="mymaster"})
           unless on (cluster, namespace) redis:is_master{cluster="mymaster"} == 1
           unless on (cluster, namespace) (up{job="redis", cluster="mymaster"} == 0 and on (cluster, namespace) redis_sentinel_master_status{job="redis-sentinel", cluster="mymaster"} == 1)
-          unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="mymaster"} == 1
+          unless on (cluster, namespace) vedette_available{job="vedette", check="writes", cluster="mymaster"} == 1)
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 30s
         labels:
           severity: critical
@@ -116,11 +126,12 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/split-brain.md
       - alert: RedisSentinelQuorumLost
         expr: |-
-          max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="mymaster"}) == 0
+          (max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="mymaster"}) == 0
           or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="mymaster"}) < 2
             unless on (cluster, namespace) redis_sentinel_master_ckquorum_status{job="redis-sentinel", cluster="mymaster"} == 1)
           or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelQuorumLost", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="mymaster"}))
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (redis:node_up{job="redis-sentinel", cluster="mymaster"})))
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 30s
         labels:
           severity: critical
@@ -157,10 +168,11 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/disk-full.md
       - alert: RedisHostDown
         expr: |-
-          group by (cluster, namespace, host) (up{job="vedette", host!="", cluster="mymaster"} == 0
+          (group by (cluster, namespace, host) (up{job="vedette", host!="", cluster="mymaster"} == 0
           and on (cluster, namespace, host) redis:node_up{job="redis-sentinel", cluster="mymaster"} == 0)
           or on (cluster, namespace, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisHostDown", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace, host) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, host) (redis:node_up{job="redis-sentinel", cluster="mymaster"}))
+            and on (cluster, namespace, host) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, host) (redis:node_up{job="redis-sentinel", cluster="mymaster"})))
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 45s
         labels:
           severity: warning
@@ -184,10 +196,11 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/node-down.md
       - alert: RedisSentinelDown
         expr: |-
-          redis:node_up{job="redis-sentinel", cluster="mymaster"} == 0
+          (redis:node_up{job="redis-sentinel", cluster="mymaster"} == 0
           unless on (cluster, namespace, instance) label_replace(vedette_node_desired_up{job="vedette", cluster="mymaster"} == 0, "instance", "$1", "node", "(.+)")
           or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelDown", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis:node_up{cluster="mymaster"}))
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis:node_up{cluster="mymaster"})))
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 1m
         labels:
           severity: warning
@@ -209,9 +222,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/monitoring-down.md
       - alert: RedisReplicaLinkDown
         expr: |-
-          redis_master_link_up{job="redis", cluster="mymaster"} == 0
+          (redis_master_link_up{job="redis", cluster="mymaster"} == 0
           or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkDown", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1)))
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 1m
         labels:
           severity: warning
@@ -261,10 +275,11 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/replica-not-syncing.md#a-replica-lags
       - alert: RedisFullResyncs
         expr: |-
-          increase(redis_replica_resyncs_full{job="redis", cluster="mymaster"}[15m]) > 2 * 3
+          (increase(redis_replica_resyncs_full{job="redis", cluster="mymaster"}[15m]) > 2 * 3
           and redis_replica_resyncs_full{job="redis", cluster="mymaster"} > 2 * 3
           or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFullResyncs", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1)))
+          unless on (cluster, namespace) cluster:redis_standby:max15m{cluster="mymaster"} == 1
         labels:
           severity: warning
         annotations:
@@ -273,10 +288,11 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/replica-not-syncing.md#replicas-resync-repeatedly
       - alert: RedisReplicaLinkFlapping
         expr: |-
-          increase(redis_replica_partial_resync_accepted{job="redis", cluster="mymaster"}[15m]) > 2 * 3
+          (increase(redis_replica_partial_resync_accepted{job="redis", cluster="mymaster"}[15m]) > 2 * 3
           unless on (cluster, namespace) resets(redis_uptime_in_seconds{job="redis", cluster="mymaster"}[15m]) > 0
           or on (cluster, namespace, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkFlapping", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1))
+            and on (cluster, namespace, instance) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace, instance) (redis_up{cluster="mymaster"} == 1)))
+          unless on (cluster, namespace) cluster:redis_standby:max15m{cluster="mymaster"} == 1
         labels:
           severity: warning
         annotations:
@@ -454,9 +470,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/lost-data.md
       - alert: VedetteBackupFailed
         expr: |-
-          max by (cluster, namespace) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED", cluster="mymaster"} > 0 or vedette_incident{job="vedette", kind="archive-damage", cluster="mymaster"} > 0)
+          (max by (cluster, namespace) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|CREDENTIALS_NOT_SAVED|ARCHIVE_BEHIND|DRILL_FAILED", cluster="mymaster"} > 0 or vedette_incident{job="vedette", kind="archive-damage", cluster="mymaster"} > 0)
           or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"})))
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 1m
         labels:
           severity: warning
@@ -466,9 +483,10 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/backup-failed.md
       - alert: VedetteBackupOld
         expr: |-
-          time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="mymaster"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="mymaster"})
+          (time() - max by (cluster, namespace) (vedette_backup_last_success_timestamp_seconds{job="vedette", cluster="mymaster"}) > 2 * max by (cluster, namespace) (vedette_backup_period_seconds{job="vedette", cluster="mymaster"})
           or on (cluster, namespace) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing", cluster="mymaster"})
-            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"}))
+            and on (cluster, namespace) up{job=~"redis|redis-sentinel|vedette", cluster="mymaster"} unless on (cluster, namespace) (vedette_node_desired_up{job="vedette", cluster="mymaster"})))
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 5m
         labels:
           severity: warning
@@ -476,6 +494,17 @@ groups:
           summary: "{{ $labels.cluster }} has no recent successful backup"
           description: The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups.
           runbook_url: http://127.0.0.1:9092/user/runbooks/backup-failed.md
+      - alert: VedetteStandbyBehind
+        expr: |-
+          group by (cluster, namespace) (vedette_findings{job="vedette", code=~"STANDBY_STOPPED|STANDBY_BEHIND|SOURCE_NOT_ARCHIVING", cluster="mymaster"} > 0
+          or (cluster:redis_standby:bool{cluster="mymaster"} == 1 unless on (cluster, namespace) vedette_standby{job="vedette", cluster="mymaster"}))
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: the standby {{ $labels.cluster }} is stopped or behind, or its source has stopped archiving
+          description: A promotion now could lose the source's recent writes. Run `vedette status` to see the cause, and the time up to which the standby is complete.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/standby-behind.md
       - alert: VedetteMemoryLow
         expr: |-
           min by (cluster, namespace, host) (vedette_host_memory_available_bytes{job="vedette", cluster="mymaster"}
@@ -546,7 +575,9 @@ groups:
           description: Nothing proves a loss, or rules one out. Run `vedette history --incidents` for the current evidence. This notification is sent once, and needs no acknowledgment.
           runbook_url: http://127.0.0.1:9092/user/runbooks/lost-data.md
       - alert: VedetteNodeStopped
-        expr: max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", cluster="mymaster"}) == 0
+        expr: |-
+          (max by (cluster, namespace, node) (vedette_node_desired_up{job="vedette", cluster="mymaster"}) == 0)
+          unless on (cluster, namespace) cluster:redis_standby:bool{cluster="mymaster"} == 1
         for: 1m
         labels:
           severity: info

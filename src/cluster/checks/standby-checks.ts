@@ -2,14 +2,17 @@ import {
   advise,
   APPLY_CONFIG,
   CONFIG_FILE,
+  isCommandPart,
   setting,
   START_PROCESSES,
+  toSuggestedAction,
   vedette,
   type Advice,
 } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
+import type { RedisStatus } from "../snapshot.ts";
 import {
   getSilenceLimitMs,
   isReportCurrent,
@@ -18,7 +21,8 @@ import {
   type StandbyProgress,
   type StandbyStatus,
 } from "../standby-status.ts";
-import { checkNodeAvailability } from "./availability-checks.ts";
+import { isParked } from "../standby-summary.ts";
+import { checkDataNodes } from "./data-node-checks.ts";
 
 /** What ends each problem. The standby then continues by itself. */
 export const STANDBY_PROBLEM_ADVICE: Record<StandbyProblemKind, Advice> = {
@@ -39,8 +43,39 @@ export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus)
   const phase = checkPhase(standby);
   return [
     ...(phase === null ? checkProgress(standby, snapshot.observedAt) : [phase]),
-    ...snapshot.nodes.map((node) => checkNodeAvailability(view, node)),
+    ...checkDataNodes(view).map(replaceRefusedAdvice),
+    ...checkLinks(snapshot.nodes, standby.progress),
   ].filter((finding) => finding !== null);
+}
+
+/** The commands that the findings about a data node suggest, and that a standby refuses. */
+const REFUSED_COMMANDS: readonly unknown[] = ["start", "restart", "reinit", "switchover", "doctor"];
+
+function replaceRefusedAdvice(finding: Finding): Finding {
+  if (!finding.remedy.some((part) => isCommandPart(part) && REFUSED_COMMANDS.includes(part.args[0])))
+    return finding;
+  const advice = advise`run ${vedette`logs ${finding.node ?? "NODE"}`} and fix the cause, then ${START_PROCESSES}; if the problem remains, run ${vedette`down`} and ${vedette`up`}`;
+  return { ...finding, ...toSuggestedAction(advice) };
+}
+
+/** The links of an idle standby time out, and are back within a few seconds. */
+const MAX_LINK_DOWN_SECONDS = 10;
+
+/** Reports the nodes that cannot replicate from the fed node. That node accepts replicas only while its own link is up. */
+function checkLinks(nodes: readonly RedisStatus[], progress: StandbyProgress | null): Finding[] {
+  const fed = nodes.find(({ node, link }) => node === progress?.fedNode && link === "up");
+  if (fed === undefined) return [];
+  return nodes
+    .filter(
+      (node) =>
+        node.link === "down" && !isParked(node) && (node.lagSeconds ?? Infinity) > MAX_LINK_DOWN_SECONDS,
+    )
+    .map(({ node }) =>
+      createFinding("REPLICA_LINK_DOWN", "warning", node, {
+        message: `${node} is disconnected from ${fed.node}, which receives the source's writes`,
+        action: vedette`logs ${node}`,
+      }),
+    );
 }
 
 function checkPhase({ phase, source }: StandbyStatus): Finding | null {

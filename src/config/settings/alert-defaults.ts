@@ -101,6 +101,7 @@ export const ALERT_DEFAULTS = {
     7 * 86_400,
     "seconds since the last successful backup, if there is no backup schedule",
   ),
+  VedetteStandbyBehind: defineAlert("warning", MIN),
   VedetteMemoryLow: {
     ...defineThresholdAlert("warning", 5 * MIN, 0.1, "fraction of the host's memory that is still available"),
     isRatio: true,

@@ -93,7 +93,7 @@ function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): 
     ],
     ["Schedule", backup.schedule === null ? "none" : html`<code>${backup.schedule}</code>`],
   ])}
-  ${renderBackupNotes(topology, list)}`;
+  ${view.snapshot.standby === undefined ? renderBackupNotes(topology, list) : html`<p class="soft">A standby creates no backups until its promotion.</p>`}`;
 }
 
 function renderBackupTable(topology: Topology, { backups }: BackupList): Html {

@@ -5,6 +5,7 @@ import { formatDateAndMinute } from "../../base/time-format.ts";
 import { pluralize } from "../../base/units.ts";
 import { formatWriteAvailability, type AvailabilityAnswer } from "../../cluster/availability.ts";
 import { isDataLoss, listOpenIncidents, summarizeIncidents } from "../../cluster/incident.ts";
+import { summarizeStandby } from "../../cluster/standby-summary.ts";
 import type { Html } from "../../html/html.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 import { groupFindings } from "./findings.ts";
@@ -63,14 +64,25 @@ export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
       }
       ${open.some(isDataLoss) ? html`<a class="loss" href="/incidents">${summarizeIncidents(open)}</a>` : null}
     </div>
-    <ul class="answers">
-      ${answers}
-    </ul>
+    ${
+      view.snapshot.standby === undefined
+        ? html`<ul class="answers">
+            ${answers}
+          </ul>`
+        : null
+    }
   </section>`;
 }
 
 function summarizeStatus(view: ConsolePageModel): StatusSummary {
   const { snapshot, writes, findings } = view;
+  const problems = groupFindings(findings.filter(({ severity }) => severity !== "info"));
+  if (snapshot.standby !== undefined && !view.isExpired) {
+    const reason = summarizeStandby(snapshot.standby, snapshot.observedAt);
+    return problems.length === 0
+      ? { state: "healthy", headline: "Read-only", reason }
+      : { state: "degraded", headline: `Read-only, ${pluralize(problems.length, "problem")} to fix`, reason };
+  }
   const writesText = formatWriteAvailability(writes, snapshot.observedAt).replace(/^w/, "W");
   if (isPausedForSwitchover(view))
     return { state: "degraded", headline: "Writes paused", reason: "a switchover is moving the master role" };
@@ -90,7 +102,6 @@ function summarizeStatus(view: ConsolePageModel): StatusSummary {
     const reason = impaired.map((name) => view[name].reason).join("; ");
     return { state: "degraded", headline: [writesText, ...clauses].join(", "), reason };
   }
-  const problems = groupFindings(findings.filter(({ severity }) => severity !== "info"));
   if (problems[0] === undefined)
     return { state: "healthy", headline: writesText, reason: describeMaster(view) };
   const headline = `${writesText}, ${pluralize(problems.length, "problem")} to fix`;

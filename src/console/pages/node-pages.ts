@@ -88,7 +88,7 @@ export function renderNodeListPage({ topology, view }: PageInput): Html {
   return html`<div class="heading"><h1>Nodes</h1></div>
     ${renderExpiryNote(view)}
     ${renderCard("data-nodes", "Data nodes", renderDataTable("Data nodes", nodeHeader, nodeRows))}
-    ${renderCard("sentinels", "Sentinels", renderDataTable("Sentinels", sentinelHeader, sentinelRows))}`;
+    ${view.snapshot.standby === undefined ? renderCard("sentinels", "Sentinels", renderDataTable("Sentinels", sentinelHeader, sentinelRows)) : null}`;
 }
 
 /** Renders the page of the data node or Sentinel that the `id` parameter names. */

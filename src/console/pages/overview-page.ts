@@ -17,12 +17,14 @@ import { parseTimeRange, renderCard, renderRangeLinks, type PageInput } from "./
 import { renderAdviceCard, renderProblemsCard } from "./findings.ts";
 import { listOpenIncidents, summarizeIncidents } from "../../cluster/incident.ts";
 
-/** Renders the overview: what needs action, the topology, the recent history, clients and data safety. */
+/** Renders the overview: what needs action, the topology, the recent history, clients and data safety. The last three concern writes and backups, so a standby omits them. */
 export function renderOverviewPage(input: PageInput): Html {
   const { view, params } = input;
   const range = parseTimeRange(params, "1h");
-  return html`${renderProblemsCard(input, view.findings)} ${renderIncidentsCard(view)}
-    ${renderScheduleCard(view)} ${renderCard("topology", "Topology", renderPicture(input, true))}
+  const state = html`${renderProblemsCard(input, view.findings)} ${renderIncidentsCard(view)}
+  ${renderScheduleCard(view)} ${renderCard("topology", "Topology", renderPicture(input, true))}`;
+  if (view.snapshot.standby !== undefined) return html`${state} ${renderAdviceCard(input, view.findings)}`;
+  return html`${state}
     <section class="card" id="timeline">
       <div class="heading">
         <h2>${range.label}</h2>
@@ -63,11 +65,16 @@ function renderScheduleCard({ snapshot }: ConsolePageModel): Html | null {
   );
 }
 
+const STANDBY_OUTLOOK = html`The standby has no master and no failover until you run
+${renderRemedy(vedette`promote`)}.`;
+
 /** Renders the cluster diagram and the forecast of what happens if the master fails. */
 function renderPicture({ topology, view }: PageInput, hasLinks: boolean): Html {
   if (view.isExpired) return html`<p class="outlook">The state of the nodes is unknown.</p>`;
   return html`<div class="picture">
-    <p class="outlook">${describeFailoverForecast(topology, view.snapshot)}</p>
+    <p class="outlook">
+      ${view.snapshot.standby === undefined ? describeFailoverForecast(topology, view.snapshot) : STANDBY_OUTLOOK}
+    </p>
     ${renderClusterDiagram(topology, view, hasLinks)}
   </div>`;
 }

@@ -9,7 +9,11 @@ import {
 } from "../../cluster/memory-usage.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 
-type CreateGauge = <L extends string>(name: string, help: string, labelNames: readonly L[]) => Gauge<L>;
+export type CreateGauge = <L extends string>(
+  name: string,
+  help: string,
+  labelNames: readonly L[],
+) => Gauge<L>;
 
 /** Bounds the number of series. */
 const MAX_GROUPS = 10;

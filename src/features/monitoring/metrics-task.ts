@@ -134,8 +134,9 @@ function createBackupMetricsTask(
   return {
     name: "backup-metrics",
     timeoutMs: REMOTE_CHECK_INTERVAL_MS,
-    async run({ observedAt }, signal) {
-      if (!hasElapsed(checkedAt, intervalMs, observedAt)) return;
+    async run({ observedAt, standby }, signal) {
+      // A standby has no backups, and must not change the store.
+      if (standby !== undefined || !hasElapsed(checkedAt, intervalMs, observedAt)) return;
       checkedAt = observedAt;
       metrics.recordBackupPeriod(getLongestScheduleInterval(schedule, timeZone, observedAt));
       metrics.recordBackup(

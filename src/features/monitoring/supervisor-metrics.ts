@@ -17,6 +17,7 @@ import type { NewestBackup } from "../backup/catalog/backup-coverage.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { isPossibleLoss, listOpenIncidents, toIncidentJson } from "../../cluster/incident.ts";
 import { MemoryMetrics } from "./memory-metrics.ts";
+import { StandbyMetrics } from "./standby-metrics.ts";
 
 /** Histogram buckets in seconds, from a fast failover to several Sentinel attempts. */
 const FAILOVER_BUCKETS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
@@ -143,6 +144,7 @@ export class SupervisorMetrics {
     ["id"],
   );
   private readonly memory = new MemoryMetrics((...args) => this.leadGauge(...args));
+  private readonly standby = new StandbyMetrics((...args) => this.leadGauge(...args));
   private readonly memoryAvailable = this.gauge(
     "host_memory_available_bytes",
     "Available memory on the supervisor's host",
@@ -254,6 +256,7 @@ export class SupervisorMetrics {
     this.recordDesiredState(snapshot);
     this.recordCertificates(snapshot);
     this.memory.record(snapshot);
+    this.standby.record(snapshot);
     this.recordMasterConditions(snapshot);
     for (const { node, role, maxClients } of snapshot.nodes) {
       if (role !== null) this.recordRole(node, role);

@@ -41,6 +41,7 @@ export const ALERT_RUNBOOKS: Readonly<Record<AlertWithRunbook, RunbookPath>> = {
   VedetteKeyCountDrop: "lost-data.md",
   VedetteBackupFailed: "backup-failed.md",
   VedetteBackupOld: "backup-failed.md",
+  VedetteStandbyBehind: "standby-behind.md",
   VedetteMemoryLow: "memory-full.md#the-host-is-out-of-memory",
   VedetteCertificateExpires: "rotate-secrets.md#a-certificate-expires",
   VedetteAlertsUndelivered: "monitoring-down.md",

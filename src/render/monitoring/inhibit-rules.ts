@@ -162,6 +162,12 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
     target: matchFindings("TWO_MASTERS", "STALE_MASTER"),
     equal: SAME_CLUSTER,
   },
+
+  {
+    source: matchAlerts("VedetteStandbyBehind"),
+    target: matchFindings("STANDBY_STOPPED"),
+    equal: SAME_CLUSTER,
+  },
 ];
 
 /** Returns the inhibition rules in the format of `inhibit_rules` in `alertmanager.yml`. */

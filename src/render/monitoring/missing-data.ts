@@ -55,6 +55,7 @@ const DATA_SOURCES: Record<AlertName, DataSource | null> = {
   VedetteKeyCountDrop: SUPERVISOR,
   VedetteBackupFailed: SUPERVISOR,
   VedetteBackupOld: SUPERVISOR,
+  VedetteStandbyBehind: null,
   VedetteMemoryLow: { series: 'up{job="vedette"} == 1', on: "cluster, host" },
   VedetteCertificateExpires: SUPERVISOR,
   VedetteAlertsUndelivered: SUPERVISOR,

@@ -13,6 +13,7 @@ import { ALERT_RUNBOOKS, type AlertWithRunbook } from "./alert-runbooks.ts";
 import { HEARTBEAT_ALERT_NAME, TEST_ALERT_NAME } from "./alertmanager-config.ts";
 import { ALERTMANAGER_USER } from "./monitoring-args.ts";
 import { keepFiringWithoutData } from "./missing-data.ts";
+import { suppressOnStandby } from "./standby-rules.ts";
 import { scopeRule } from "./promql-scope.ts";
 import { buildRecordingRules } from "./recording-rules.ts";
 import { formatPromDuration, getScrapeIntervalMs, getScrapeTimeoutMs } from "./rule-timing.ts";
@@ -221,7 +222,7 @@ export function getRunbookUrl(monitoring: MonitoringSettings, alert: AlertWithRu
 export function toPrometheusAlertRule(rule: AlertRule, runbookUrl: string) {
   return {
     alert: rule.alert,
-    expr: keepFiringWithoutData(rule.alert, rule.expr),
+    expr: suppressOnStandby(rule.alert, keepFiringWithoutData(rule.alert, rule.expr)),
     ...(rule.for !== null && { for: rule.for }),
     labels: {
       severity: rule.severity,

@@ -2,6 +2,7 @@ import { createPromqlRangeWindows, getScrapeTimeoutMs } from "./rule-timing.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
 import { buildClientHitRateExpr, buildClientHitsExpr, CLIENT_HITS_SERIES } from "./census-exclusion.ts";
 import { buildCommandsRegex, REPLICA_BACKGROUND_COMMANDS } from "./write-commands.ts";
+import { buildStandbyRecordingRules } from "./standby-rules.ts";
 import { buildWriteFailureExpr, WRITE_FAILURE_SERIES } from "./write-failure-rules.ts";
 
 /** A Prometheus recording rule, which precomputes a series for alerts and dashboards. */
@@ -66,6 +67,7 @@ export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRu
       expr: buildNodeUpExpr(monitoring),
       help: "1 if a data node or Sentinel responds, 0 if it does not. Absent if both its exporter and the supervisor are down.",
     },
+    ...buildStandbyRecordingRules(window),
     {
       record: WRITE_FAILURE_SERIES,
       expr: buildWriteFailureExpr(window),

@@ -1,6 +1,7 @@
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import type { AlertTemplate } from "./alert-template.ts";
 import { buildAnnotationQuery } from "./annotation-query.ts";
+import { STANDBY_SERIES } from "./standby-rules.ts";
 
 const LAST_BACKUP = 'max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"})';
 const BACKUP_PERIOD = 'max by (cluster) (vedette_backup_period_seconds{job="vedette"})';
@@ -60,6 +61,15 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
     summary: "{{ $labels.cluster }} has no recent successful backup",
     description:
       "The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups.",
+  },
+  VedetteStandbyBehind: {
+    // Without a lead supervisor, nothing feeds the standby or reports a finding.
+    expr: () =>
+      'group by (cluster) (vedette_findings{job="vedette", code=~"STANDBY_STOPPED|STANDBY_BEHIND|SOURCE_NOT_ARCHIVING"} > 0\n' +
+      `or (${STANDBY_SERIES} == 1 unless on (cluster) vedette_standby{job="vedette"}))`,
+    summary: "the standby {{ $labels.cluster }} is stopped or behind, or its source has stopped archiving",
+    description:
+      "A promotion now could lose the source's recent writes. Run `vedette status` to see the cause, and the time up to which the standby is complete.",
   },
   VedetteMemoryLow: {
     expr: ({ threshold }) =>

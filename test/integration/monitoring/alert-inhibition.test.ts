@@ -24,6 +24,8 @@ interface Fault {
   /** Nodes and Sentinels whose exporters refuse connections. */
   exportersDown?: string[];
   isSupervisorDown?: boolean;
+  /** The supervisor reports a standby, and probes no writes. */
+  isStandby?: boolean;
   writeFailure?: WriteFailureCause;
   /** Error findings, as `CODE` or `CODE node`. */
   findings?: string[];
@@ -73,7 +75,11 @@ function scrapeCluster(fault: Fault): Record<string, number> {
   if (!fault.isSupervisorDown) {
     for (const id of [...NODES, ...SENTINELS])
       samples[selectOnSupervisor("vedette_node_up", `, node="${id}"`)] = Number(isUp(id));
-    samples[selectOnSupervisor("vedette_available", ', check="writes"')] = Number(writeFailure === undefined);
+    samples[selectOnSupervisor("vedette_standby")] = Number(fault.isStandby === true);
+    if (!fault.isStandby)
+      samples[selectOnSupervisor("vedette_available", ', check="writes"')] = Number(
+        writeFailure === undefined,
+      );
     if (writeFailure !== undefined)
       samples[selectOnSupervisor("vedette_write_failure", `, node="r1", cause="${writeFailure}"`)] = 1;
     for (const [code, node = ""] of findings.map((finding) => finding.split(" ")))
@@ -396,5 +402,34 @@ describe("one page for each fault (promtool)", () => {
     ])("detects the cause %s without the supervisor (%#)", (cause, fault) =>
       expectWriteFailureSummary({ ...fault, isSupervisorDown: true }, CAUSE_TEXTS[cause]),
     );
+  });
+});
+
+describe("a standby (promtool)", () => {
+  const STANDBY: Fault = { isStandby: true, master: null, down: SENTINELS };
+
+  it.each<[string, Fault]>([
+    ["stopped Sentinels", STANDBY],
+    ["Sentinels that monitor nothing", { ...STANDBY, down: [] }],
+    ["plain hosts", { ...STANDBY, hosts: { leads: ["1"] } }],
+  ])("does not page with %s", (_, fault) => expectPages([], [fault, LASTING]));
+
+  it("pages once if it has stopped", () => {
+    expectPages(["VedetteStandbyBehind"], [{ ...STANDBY, findings: ["STANDBY_STOPPED"] }, LASTING]);
+  });
+
+  it("pages for a dead node and a full disk", () => {
+    const fault = { ...STANDBY, down: [...SENTINELS, "r2"], samples: FULL_DISK("r3") };
+    expectPages(["RedisNodeDown r2", "RedisPersistenceFailing r3"], [fault, LASTING]);
+  });
+
+  it("pages for a dead supervisor, but not for the missing master", () => {
+    const pages = ["VedetteStandbyBehind", "VedetteSupervisorDown"];
+    expectPages(pages, [STANDBY, 2], [{ ...STANDBY, isSupervisorDown: true }, LASTING]);
+  });
+
+  it("pages for a lost master after its promotion, even if no supervisor has reported the promotion", () => {
+    const promoted = { isSupervisorDown: true };
+    expectPages(["RedisWritesFailing"], [STANDBY, 2], [promoted, 2], [{ ...promoted, master: null }, 8]);
   });
 });

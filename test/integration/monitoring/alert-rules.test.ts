@@ -475,6 +475,32 @@ describe("default alert rules (promtool)", () => {
     expectFiring(series, "13m", "RedisPersistenceFailing", []);
   });
 
+  it("reports a standby that is behind, or whose source has stopped archiving", () => {
+    for (const code of ["STANDBY_BEHIND", "SOURCE_NOT_ARCHIVING"]) {
+      const series = {
+        'vedette_standby{job="vedette"}': "1x40",
+        [`vedette_findings{job="vedette", severity="warning", code="${code}"}`]: "1x8 stale",
+      };
+      expectFiring(series, "90s", "VedetteStandbyBehind", [{}]);
+      expectFiring(series, "3m", "VedetteStandbyBehind", []);
+    }
+  });
+
+  it("ignores a standby's old backup and stopped Sentinels until its promotion, and its resyncs afterward too", () => {
+    const series = {
+      'vedette_standby{job="vedette"}': "1x40 0x80",
+      'vedette_node_desired_up{job="vedette", node="s"}': "0x120",
+      'vedette_backup_last_success_timestamp_seconds{job="vedette"}': "-1000000x120",
+      'redis_replica_partial_resync_accepted{job="redis", instance="a"}': "0+1x40 40x66 41+5x13",
+    };
+    for (const alert of ["VedetteBackupOld", "VedetteNodeStopped", "RedisReplicaLinkFlapping"] as const)
+      expectFiring(series, "9m", alert, []);
+    expectFiring(series, "16m", "VedetteBackupOld", [{}]);
+    expectFiring(series, "16m", "VedetteNodeStopped", [{ node: "s" }]);
+    expectFiring(series, "16m", "RedisReplicaLinkFlapping", []);
+    expectFiring(series, "29m", "RedisReplicaLinkFlapping", [{ instance: "a" }]);
+  });
+
   it("reports an expiring certificate until it is renewed", () => {
     const finding = (code: string) =>
       `vedette_findings{job="vedette", instance="supervisor", severity="warning", code="${code}", node="a"}`;

@@ -74,20 +74,26 @@ const BLOCKING_CODES: ReadonlySet<string> = new Set([
   "CERTIFICATE_EXPIRES",
 ]);
 
+const DOCTOR_CHECKS = [
+  diagnoseSyncLoops,
+  diagnoseMissingDataFiles,
+  diagnoseAccess,
+  diagnoseAclUsers,
+  diagnoseSettings,
+  diagnoseReplication,
+  diagnoseMemory,
+  diagnoseClientLoad,
+  diagnoseHost,
+  diagnoseServerVersions,
+  diagnoseBackups,
+];
+
+/** A standby has no master, Sentinels or backups. */
+const SKIPPED_ON_STANDBY = [diagnoseSyncLoops, diagnoseReplication, diagnoseBackups];
+
 function runDoctorChecks(ctx: DoctorContext): Diagnosis[] {
-  return [
-    ...diagnoseSyncLoops(ctx),
-    ...diagnoseMissingDataFiles(ctx),
-    ...diagnoseAccess(ctx),
-    ...diagnoseAclUsers(ctx),
-    ...diagnoseSettings(ctx),
-    ...diagnoseReplication(ctx),
-    ...diagnoseMemory(ctx),
-    ...diagnoseClientLoad(ctx),
-    ...diagnoseHost(ctx),
-    ...diagnoseServerVersions(ctx),
-    ...diagnoseBackups(ctx),
-  ].map((result) => ({
+  const skipped = ctx.snapshot.standby === undefined ? [] : SKIPPED_ON_STANDBY;
+  return DOCTOR_CHECKS.flatMap((check) => (skipped.includes(check) ? [] : check(ctx))).map((result) => ({
     ...result,
     risk: result.risk ?? FINDINGS[result.code].risk,
     evidence: result.evidence ?? {},
@@ -122,7 +128,7 @@ function isConsequenceOf({ code, evidence }: Diagnosis, baseFindings: readonly D
 const REPLICATION_USERS: ReadonlySet<string> = new Set(["replication", "default"]);
 
 function withCause(ctx: DoctorContext, finding: Finding): Diagnosis {
-  const { cause = "", fix = null } = findCause(ctx, finding);
+  const { cause = "", fix = null } = ctx.snapshot.standby === undefined ? findCause(ctx, finding) : {};
   return {
     ...finding,
     message: finding.message + cause,

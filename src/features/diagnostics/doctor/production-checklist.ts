@@ -65,7 +65,11 @@ export function evaluateProductionChecklist(inputs: ChecklistInputs): Production
   const isNoNodeReachable = inputs.diagnostics.nodes.length === 0;
   const items = CHECKLIST.map(([item, title, check]) => {
     const { action, ...outcome } =
-      isNoNodeReachable && ITEMS_REQUIRING_NODES.has(item) ? NO_NODE_REACHABLE : check(inputs);
+      inputs.snapshot.standby !== undefined && ITEMS_REQUIRING_MASTER.has(item)
+        ? AFTER_PROMOTION
+        : isNoNodeReachable && ITEMS_REQUIRING_NODES.has(item)
+          ? NO_NODE_REACHABLE
+          : check(inputs);
     return { item, title, ...outcome, ...toSuggestedAction(action) };
   });
   return adaptActions(inputs.topology, items);
@@ -83,6 +87,14 @@ const NO_NODE_REACHABLE: ChecklistResult = {
   result: "unverified",
   observed: "no node is responding",
   action: START_PROCESSES,
+};
+
+/** The checklist items that a standby cannot meet. */
+const ITEMS_REQUIRING_MASTER: ReadonlySet<string> = new Set(["backups", "failover-tested", "restore-tested"]);
+const AFTER_PROMOTION: ChecklistResult = {
+  result: "unverified",
+  observed: "the cluster is a standby",
+  action: "check this item after a promotion",
 };
 
 const CHECKLIST: readonly (readonly [

@@ -20,6 +20,7 @@ import {
   createSnapshotWithTopology,
   type SnapshotWithTopology,
 } from "../../../cluster/cluster-view.ts";
+import { isParked, summarizeStandby } from "../../../cluster/standby-summary.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
@@ -36,7 +37,7 @@ export interface HealthCheck {
  *
  * At least one check fails if and only if there is a warning or an error, writes, an endpoint or discovery fail, or an
  * answer is unknown. With a warning or an error, a component that is unhealthy only as a consequence of
- * another finding fails too.
+ * another finding fails too. On a standby, its summary replaces the availability answers.
  */
 export function buildHealthChecks(
   topology: Topology,
@@ -51,17 +52,31 @@ export function buildHealthChecks(
   const failoverCheck = toAnswerCheck("failover", failover, "the Sentinels can promote a replica");
   // Without a warning, the user has chosen to have no failover, for example with a pause or with no replicas.
   const isFailoverOff = failover.ok === false && (snapshot.pause !== null || isHealthy(findings));
-  const answers = [
-    buildWritesCheck(writes),
-    ...listEndpointProblems(writes.endpoints).map((detail) => ({ check: "endpoint", ok: false, detail })),
-    toAnswerCheck("discovery", discovery, "clients can find the master through the Sentinels"),
-    listProblems("failover").length > 0
-      ? createFailedCheck("failover", listProblems("failover"))
-      : { ...failoverCheck, ok: failoverCheck.ok || isFailoverOff },
-  ];
+  const { standby, observedAt } = snapshot;
+  const answers = standby
+    ? [
+        {
+          check: "standby",
+          ok: listProblems("cluster").length === 0,
+          detail: summarizeStandby(standby, observedAt),
+        },
+      ]
+    : [
+        buildWritesCheck(writes),
+        ...listEndpointProblems(writes.endpoints).map((detail) => ({ check: "endpoint", ok: false, detail })),
+        toAnswerCheck("discovery", discovery, "clients can find the master through the Sentinels"),
+        listProblems("failover").length > 0
+          ? createFailedCheck("failover", listProblems("failover"))
+          : { ...failoverCheck, ok: failoverCheck.ok || isFailoverOff },
+      ];
   if (listProblems("cluster").length > 0)
     return [...answers, createFailedCheck("cluster", listProblems("cluster"))];
-  const components = summarizeComponents(createSnapshotWithTopology(topology, snapshot));
+  const components = summarizeComponents(createSnapshotWithTopology(topology, snapshot)).filter(
+    (component) =>
+      !standby ||
+      isUsedByStandby(snapshot, component) ||
+      problems.some(({ node }) => node === component.check),
+  );
   // Optional components have a line only when they are configured, but can have a finding regardless.
   const unlisted = [...new Set(problems.map(getGroup))].filter(
     (group) => group !== "failover" && components.every(({ kind }) => kind !== group),
@@ -108,6 +123,18 @@ interface ComponentHealth {
   isOk: boolean;
 }
 
+const GROUPS_UNUSED_BY_STANDBY: readonly HealthCheckGroup[] = [
+  "master",
+  "sentinels",
+  "quorum",
+  "memory",
+  "backups",
+];
+
+function isUsedByStandby({ sentinels }: Snapshot, { kind, check }: ComponentHealth): boolean {
+  return !GROUPS_UNUSED_BY_STANDBY.includes(kind) && sentinels.every(({ node }) => node !== check);
+}
+
 function summarizeComponents(view: SnapshotWithTopology): ComponentHealth[] {
   const { snapshot } = view;
   const master = snapshot.nodes.find(({ node }) => node === findServingMaster(snapshot)) ?? null;
@@ -152,6 +179,7 @@ function summarizeNode(node: RedisStatus): ComponentHealth {
   if (node.state !== "up") return { ...common, summary: node.reason ?? node.state, isOk: false };
   if (node.role !== "replica")
     return { ...common, summary: `responding as ${node.role ?? "neither master nor replica"}`, isOk: true };
+  if (isParked(node)) return { ...common, summary: "replica, parked with its data", isOk: true };
   const lag = [
     node.lagBytes === null ? null : `${prettyBytes(node.lagBytes)} behind`,
     node.lagSeconds === null ? null : `last contact with its master ${node.lagSeconds} s ago`,

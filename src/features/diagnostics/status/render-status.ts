@@ -17,6 +17,7 @@ import { renderFindingLines } from "../../../terminal/render-findings.ts";
 import { renderTable, alignRight, formatOrDash, wrapText, TERMINAL_WIDTH } from "../../../terminal/table.ts";
 import { formatAge } from "../../../terminal/text-format.ts";
 import { canBeRunning, getNodeSupervisor } from "../../../cluster/host-status.ts";
+import { isParked, summarizeStandby } from "../../../cluster/standby-summary.ts";
 import { toHostsJson } from "../../../cluster/status-json.ts";
 import { describeActiveSchedule } from "../../../cluster/switchover-schedule.ts";
 import {
@@ -33,7 +34,8 @@ import { renderIncidentCount } from "../../incidents/render-incidents.ts";
 
 /**
  * Renders `vedette status`: the availability answers, each node's current role, the Sentinels' views, the
- * findings and the number of open incidents. Designed for one screen of 100 columns.
+ * findings and the number of open incidents. Designed for one screen of 100 columns. A standby shows its lag instead of the
+ * answers and the Sentinels.
  */
 export function renderClusterStatus(
   topology: Topology,
@@ -44,19 +46,13 @@ export function renderClusterStatus(
 ): string {
   const isClusterDown = findings.some(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
   const incidents = listOpenIncidents(snapshot);
+  const { standby, cluster, observedAt } = snapshot;
+  const sentinelTable = standby === undefined ? ["", ...renderSentinelTable(topology, snapshot, colors)] : [];
   return [
-    ...renderAvailability(snapshot, availability, colors),
-    ...(describeIsolation(snapshot) === null
-      ? [formatMasterLine(snapshot, colors), formatQuorumLine(snapshot, colors)]
-      : [colors.yellow("master and quorum unknown; the tables show only what this host can reach")]),
-    ...(isClusterDown
-      ? []
-      : [
-          "",
-          ...renderNodeTable(topology, snapshot, colors),
-          "",
-          ...renderSentinelTable(topology, snapshot, colors),
-        ]),
+    ...(standby === undefined
+      ? [...renderAvailability(snapshot, availability, colors), ...renderConsensusLines(snapshot, colors)]
+      : `${colors.bold(cluster)}  ${summarizeStandby(standby, observedAt)}`.split("; ")),
+    ...(isClusterDown ? [] : ["", ...renderNodeTable(topology, snapshot, colors), ...sentinelTable]),
     "",
     ...(RUNTIME_TRAITS[topology.runtime].hasServicesPerHost
       ? renderHostLines(topology, snapshot, colors)
@@ -67,7 +63,7 @@ export function renderClusterStatus(
     ...renderAuxServiceLines(snapshot, colors),
     "",
     ...renderFindingLines(findings, colors),
-    ...(findings.length === 0 && canAllClientsWrite(availability.writes)
+    ...(findings.length === 0 && (standby !== undefined || canAllClientsWrite(availability.writes))
       ? [colors.green(incidents.length === 0 ? "no problems found" : "no current problems")]
       : []),
     ...renderIncidentCount(incidents, colors),
@@ -108,6 +104,12 @@ function renderAvailability(
     .flatMap((text) => wrapText(text, TERMINAL_WIDTH - 2))
     .map((line) => `  ${line}`);
   return [`${colors.bold(cluster)}  ${names.map(formatLabel).join(", ")}`, ...reasonLines];
+}
+
+function renderConsensusLines(snapshot: Snapshot, colors: Colors): string[] {
+  return describeIsolation(snapshot) === null
+    ? [formatMasterLine(snapshot, colors), formatQuorumLine(snapshot, colors)]
+    : [colors.yellow("master and quorum unknown; the tables show only what this host can reach")];
 }
 
 function formatMasterLine(snapshot: Snapshot, colors: Colors): string {
@@ -190,6 +192,7 @@ function formatLinkState(node: RedisStatus, colors: Colors): string {
   const { link } = node;
   if (link === null) return "-";
   if (link === "up") return link;
+  if (isParked(node)) return "parked";
   return link === "sync" ? colors.yellow(withProgress(link, node)) : colors.red(link);
 }
 
@@ -256,6 +259,7 @@ function formatSupervisorLine(topology: Topology, snapshot: Snapshot, colors: Co
 }
 
 function describeFailoverMode({ failover: { onCrash, detection } }: Topology, snapshot: Snapshot): string {
+  if (snapshot.standby !== undefined) return "no writes or failover until a promotion";
   const { running } = getNodeSupervisor(snapshot, findServingMaster(snapshot));
   const fastFailover = running && onCrash && snapshot.pause === null ? "on" : "off";
   return `fast failover ${fastFailover}${detection === "standard" ? "" : `, failover.detection: ${detection}`}`;

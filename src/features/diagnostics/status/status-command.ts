@@ -15,7 +15,7 @@ import { renderSentinelStatus, renderClusterStatus } from "./render-status.ts";
 
 /**
  * Implements `vedette status`: prints the cluster's state and findings, repeatedly with `--watch`. Returns 1
- * if the cluster is unhealthy or is not known to accept writes.
+ * if the cluster is unhealthy or, unless it is a standby, is not known to accept writes.
  */
 export async function runStatusCommand({ io, options }: Invocation): Promise<number> {
   const reloadContext = createContextReloader(io, options);
@@ -57,7 +57,9 @@ async function printStatusOnce(ctx: Context, io: Io, asJson: boolean, prefix: st
   const availability = await probeAvailability(ctx, snapshot);
   if (asJson) printJson(io, toStatusJson(ctx.topology, snapshot, findings, availability));
   else io.out(prefix + renderClusterStatus(ctx.topology, snapshot, findings, availability, io.colors));
-  return isHealthy(findings) && canAllClientsWrite(availability.writes) ? 0 : 1;
+  return isHealthy(findings) && (snapshot.standby !== undefined || canAllClientsWrite(availability.writes))
+    ? 0
+    : 1;
 }
 
 function parseWatchInterval(watch: string | true): number {

@@ -181,7 +181,8 @@ async function collectFromNodes(
   const { snapshot, ...statusFiles } = await collectStatusFiles(ctx);
   signal.throwIfAborted();
   ctx.report("querying nodes and Sentinels");
-  const nodes = listAllNodes(ctx.topology);
+  // The Sentinels of a standby are stopped, or monitor nothing.
+  const nodes = snapshot.standby === undefined ? listAllNodes(ctx.topology) : ctx.topology.redis.nodes;
   const nodeFiles = await Promise.all([
     ...nodes.map((node) => collectNodeDiagnosticFiles(ctx, node, secrets)),
     ...nodes.map((node) => collectLiveConfigFile(ctx, node, secrets)),
