@@ -78,7 +78,7 @@ export interface Availability {
   failover: AvailabilityAnswer;
 }
 
-type ObservedServers = Pick<Snapshot, "master" | "nodes" | "sentinels">;
+type ObservedServers = Pick<Snapshot, "master" | "nodes" | "sentinels" | "standby">;
 
 /** Why a starved process cannot answer. */
 export const OVERLOADED_REASON =
@@ -108,7 +108,7 @@ export function evaluateAvailability(
  * Without a majority of Sentinels, connected clients keep using the master that they know. The remaining
  * Sentinels and the replication links show which node that is.
  */
-export function findServingMaster({ master, nodes, sentinels }: ObservedServers): NodeId | null {
+export function findServingMaster({ master, nodes, sentinels, standby }: ObservedServers): NodeId | null {
   if (master !== null) return master.node;
   const reported = findNewestReport(sentinels);
   const writable = nodes.filter(isWritableMaster);
@@ -117,7 +117,8 @@ export function findServingMaster({ master, nodes, sentinels }: ObservedServers)
   if (sole !== undefined && (reported === undefined || listFollowers(nodes, sole).length > 0))
     return sole.node;
   if (reported !== undefined) return reported.masterNode;
-  if (writable.length > 1) return null;
+  // The other nodes of a standby replicate from a replica.
+  if (writable.length > 1 || standby !== undefined) return null;
   const isUpstream = (node: RedisStatus) => nodes.some(({ replicaOf }) => hasAddress(node, replicaOf));
   return getOnly(nodes.filter((node) => node.role === "master" || isUpstream(node)))?.node ?? null;
 }

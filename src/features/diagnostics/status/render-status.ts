@@ -259,7 +259,7 @@ function formatSupervisorLine(topology: Topology, snapshot: Snapshot, colors: Co
 }
 
 function describeFailoverMode({ failover: { onCrash, detection } }: Topology, snapshot: Snapshot): string {
-  if (snapshot.standby !== undefined) return "no writes or failover until a promotion";
+  if (snapshot.standby !== undefined) return "read-only until a promotion";
   const { running } = getNodeSupervisor(snapshot, findServingMaster(snapshot));
   const fastFailover = running && onCrash && snapshot.pause === null ? "on" : "off";
   return `fast failover ${fastFailover}${detection === "standard" ? "" : `, failover.detection: ${detection}`}`;
