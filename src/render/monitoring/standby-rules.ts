@@ -1,5 +1,4 @@
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
-import type { RecordingRule } from "./recording-rules.ts";
 import type { PromqlRangeWindows } from "./rule-timing.ts";
 
 /** The recorded series that is 1 on a standby. The rules are the same before and after a promotion. */
@@ -7,7 +6,7 @@ export const STANDBY_SERIES = "cluster:redis_standby:bool";
 const RECENT_STANDBY_SERIES = "cluster:redis_standby:max15m";
 
 /** Returns the recording rules that say whether a cluster is a standby. They need `redis:is_master`. */
-export function buildStandbyRecordingRules(window: PromqlRangeWindows["window"]): RecordingRule[] {
+export function buildStandbyRecordingRules(window: PromqlRangeWindows["window"]) {
   return [
     {
       record: STANDBY_SERIES,
