@@ -233,6 +233,7 @@ class ClusterBuilder {
     return {
       name: "mymaster",
       hosts: [],
+      standby: null,
       localHost: null,
       sshConfig: null,
       agentPort: 16_379,
@@ -304,7 +305,6 @@ class ClusterBuilder {
       },
       monitoring: null,
       proxy: null,
-      standby: null,
       console: null,
       lostWrites: { maxBytes: 1024 ** 3, keepMs: 30 * 86_400_000 },
       slo: { writeGapMs: 10_000, lostWrites: 0 },
