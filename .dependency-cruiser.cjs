@@ -26,6 +26,7 @@ const FEATURES = [
   "restore",
   "recovery",
   "undo",
+  "standby",
   "lost-writes",
   "upgrade",
   "adopt",

@@ -17,6 +17,7 @@
 #     lifted if, at least a second after the server is up, the Sentinels still report this node as master and no
 #     failover is in progress.
 #   - Otherwise it does not start the server. It writes the reason to WAIT_FILE and retries.
+# A node of a standby asks no Sentinel, and always starts as a replica (lib/standby.sh).
 #
 # The script never promotes a replica; only Sentinel does. It needs only a POSIX shell, awk and redis-cli, so it also
 # runs in images without Node.js.
@@ -59,6 +60,7 @@ saved_stop_file=$clean_stop_file.saved
 . "${0%/*}/lib/rdb-start.sh"
 . "${0%/*}/lib/divergence.sh"
 . "${0%/*}/lib/start-fence.sh"
+. "${0%/*}/lib/standby.sh"
 . "${0%/*}/lib/start-redis.sh"
 . "${0%/*}/lib/start-sentinel.sh"
 

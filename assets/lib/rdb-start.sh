@@ -27,10 +27,12 @@ has_current_rdb() {
   done
 }
 
-# is_rdb_in_master_history: succeeds if the RDB file has the current or the previous replication ID of `reported_master`.
+# is_rdb_in_master_history: succeeds if the RDB file has the current or the previous replication ID of `reported_master`, or on a
+# standby, one of the feeder.
 is_rdb_in_master_history() {
   local rdb_header repl_id
   rdb_header=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 512)
+  if is_standby; then is_fed_by_archive "${rdb_header#*"repl-id("}"; return; fi
   # shellcheck disable=SC2086 # a host and a port
   for repl_id in $(query_server $reported_master INFO </dev/null | sed -n 's/^master_replid2\{0,1\}:\([0-9a-f]\{40\}\).*/\1/p'); do
     case $rdb_header in *"repl-id($repl_id"*) return 0 ;; esac # "(" is the length prefix, 40

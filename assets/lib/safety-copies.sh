@@ -107,6 +107,7 @@ estimate_loss() {
 # a failure, the files stay held. Call read_label first.
 keep_safety_copy() {
   local copy_time
+  if is_fed_by_archive "$label_id"; then rm -rf "${held_dir:?}/$1"; return; fi # another node keeps that data through a reload
   # Even the empty AOF of a master shows `vedette lost-writes` that nothing was lost.
   [ "$1 $label_role" = 'aof master' ] || has_held_data "$1" || { rm -rf "${held_dir:?}/$1"; return; }
   copy_time=$(date +%s)

@@ -303,7 +303,10 @@ start_redis() {
   prefer_newer_rdb
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
-    if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
+    if is_standby; then
+      start_parked
+      continue
+    elif [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
       wait_with_reason "$ignored_rdb_reason"
       continue
     elif [ -e "$FORCE_FILE" ]; then

@@ -70,6 +70,7 @@ import { MemoryGrowthTask } from "../features/resource-usage/memory/growth-task.
 import { MasterActivityTask } from "../features/resource-usage/activity/activity-task.ts";
 import { createCrowdedNodesTask } from "../features/resource-usage/activity/crowded-nodes-task.ts";
 import { createSlowCommandTask } from "../features/resource-usage/activity/slow-command-task.ts";
+import { FeederTask, unlessStandby } from "../features/standby/feeder-task.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 import type { NodeObserver } from "../runtimes/interface/node-host.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
@@ -138,7 +139,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       (error) => environment.noteUnserved(error),
     );
     const overloads = new ApplicationOverloadRecorder(ctx);
-    const createLeadTasks = () => [
+    const createMasterTasks = () => [
       ...new ConnectionSlotGuard(ctx, pool).tasks,
       new SentinelMemoryGuard(ctx, overloads),
       new ResyncBackoff(ctx),
@@ -153,18 +154,24 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
         () => environment.holdsLock(),
         (availability) => publisher?.metrics.recordAvailability(availability),
       ),
+    ];
+    const createLeadTasks = () => [
+      ...createMasterTasks().map(unlessStandby),
       ...(runtime.control === null ? [] : createMaintenanceTasks({ ...ctx, runtime }, runtime)),
       ...(isKubernetesRuntime(runtime) ? createKubernetesTasks(ctx, runtime) : []),
     ];
     const tasks = [
       ...(publisher?.tasks ?? []),
       ...createStuckNodeTasks(ctx, pool, overloads),
-      ...(runtime.control === null ? [] : [createAuxServiceLogTask(topology, runtime.paths, log)]),
       ...(runtime.control === null
         ? []
-        : listScheduledJobs(topology).map(
-            (job) => new ScheduledJobLauncher(job, topology, runtime, ctx.report),
-          )),
+        : [
+            createAuxServiceLogTask(topology, runtime.paths, log),
+            new FeederTask({ ...ctx, runtime }, `${runtime.paths.logs}/archive.log`),
+            ...listScheduledJobs(topology).map((job) =>
+              unlessStandby(new ScheduledJobLauncher(job, topology, runtime, ctx.report)),
+            ),
+          ]),
     ];
     const activeSupervisor = new Supervisor(
       ctx,
@@ -212,23 +219,26 @@ function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime
 /** Creates the tasks that need the nodes' files or addresses, which a watch-only supervisor cannot access. */
 function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): SupervisorTask[] {
   const { topology, report } = ctx;
-  return [
+  const needingMaster = [
     new KeyCountDropMonitor(ctx, async (location) =>
       pinIncidentBackups(ctx, await openBackupStore(ctx, location, process.cwd())),
     ),
     new BackupStoreWatcher(ctx),
     new CredentialsSaver(ctx),
-    new SafetyCopiesTask(ctx, recordLosses),
-    createReplacedValuesTask(runtime.store),
-    new NodeScriptsTask(ctx),
-    new AlertDeliveryFailureMonitor(topology, runtime, report),
     new ScheduledSwitchoverLauncher(ctx, runtime.paths.logs),
     ...(topology.backup.pointInTime
       ? [createReplicationDelayTask(runtime.store), createArchiveSpaceTask(ctx)]
       : []),
     new PeriodicAofArchiver(topology, runtime, report),
-    new CertificateRenewalTask(topology, runtime, report),
     new LostWritesExtractionTask(ctx, runtime),
+  ];
+  return [
+    ...needingMaster.map(unlessStandby),
+    new SafetyCopiesTask(ctx, recordLosses),
+    createReplacedValuesTask(runtime.store),
+    new NodeScriptsTask(ctx),
+    new AlertDeliveryFailureMonitor(topology, runtime, report),
+    new CertificateRenewalTask(topology, runtime, report),
   ];
 }
 

@@ -69,6 +69,15 @@ export function buildArgumentParser(
       passthroughArgs,
     });
   });
+  program.command("feed-standby <node>", { hidden: true }).action(async (node: string) => {
+    const { runFeedCommand } = await import("../features/standby/feed-command.ts");
+    await dispatch(runFeedCommand, {
+      io,
+      args: [node],
+      options: program.opts<CliOptions>(),
+      passthroughArgs,
+    });
+  });
   return program;
 }
 

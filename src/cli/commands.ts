@@ -51,8 +51,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     ],
     hiddenFlags: [...CONSOLE_JOB_FLAGS, "--credentials-file <file>"],
     runs: UP_ROUTES,
-    load: async () =>
-      (await import("../features/backup/credentials/up-credentials-command.ts")).runUpWithCredentialsCommand,
+    load: async () => (await import("../features/standby/standby-up-command.ts")).runUpOrStandbyCommand,
   },
   {
     usage: "down",
@@ -195,6 +194,17 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     runs: IN_CLUSTER,
     load: async () =>
       (await import("../features/failover/switchover/switchover-command.ts")).runSwitchoverCommand,
+  },
+  {
+    usage: "promote",
+    summary: "turn a standby into an ordinary cluster that accepts writes",
+    options: [
+      ["--force", "promote while the source is still archiving, or without the rest of its archive"],
+      DRY_RUN_OPTION,
+      JSON_OPTION,
+    ],
+    runs: IN_CLUSTER,
+    load: async () => (await import("../features/standby/promote-command.ts")).runPromoteCommand,
   },
   {
     usage: "adopt [server]",

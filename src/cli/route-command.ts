@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { isAbsolute, resolve } from "node:path";
+import { isAbsolute, join, resolve } from "node:path";
 import { UsageError, VedetteError } from "../base/errors.ts";
 import { getProgramName, listProgramWords, setProgramWords } from "../base/program-name.ts";
 import type { RuntimeKind, Topology } from "../config/topology.ts";
@@ -58,6 +58,7 @@ export async function runRoutedCommand(
       (await import("./missing-config.ts")).reportMissingConfig(spec, invocation, topology);
     // The state directory records the runtime. The follow-up of `restore --into` concerns its target.
     selectClusterInSuggestions(options.into ?? options.file);
+    await assertAllowedOnStandby(spec, topology);
     return runHere();
   }
   const route = routes[routeName];
@@ -65,6 +66,7 @@ export async function runRoutedCommand(
   const { isRemoteCluster } = await import("../config/load-topology.ts");
   if (!isRemoteCluster(topology)) {
     if (route.refusalInCluster !== undefined) throw createRefusalError(route, route.refusalInCluster);
+    await assertAllowedOnStandby(spec, topology);
     return runHere();
   }
   selectClusterInSuggestions(options.into ?? options.file, options.runtime);
@@ -141,6 +143,13 @@ function selectRoute(
 /** Returns the flag of a property of `CliOptions`, such as `--all-at-once` for `allAtOnce`. */
 export function formatOptionFlag(option: string): string {
   return `--${option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}
+
+/** Only a cluster that is or was a standby has the record, so the others load no code for it. */
+async function assertAllowedOnStandby({ usage }: CliCommandSpec, topology: Topology): Promise<void> {
+  if (!existsSync(join(topology.stateDir, "standby.json"))) return;
+  const { assertRunsOnStandby } = await import("../features/standby/allowed-commands.ts");
+  assertRunsOnStandby(usage.replace(/ [<[].*/, ""), topology);
 }
 
 /** Applies a pod's refusal without reading the configuration, which `init` must not need. */

@@ -90,6 +90,16 @@ export interface StandbyStatus {
   progress: StandbyProgress | null;
 }
 
+/** The content of the file `standby` in a node's directory, which assets/lib/standby.sh reads. */
+export interface StandbyMarker {
+  state: "following" | "promoted";
+  /** `standby.of` as it was applied. */
+  of: string;
+}
+
+/** Formats the file `standby`. */
+export const formatStandbyMarker = ({ state, of }: StandbyMarker): string => `${state} ${of}\n`;
+
 /** The master of a node that replicates from nothing. No process can listen on port 0. Must match assets/lib/standby.sh. */
 export const PARKED_ADDRESS = { host: "127.0.0.1", port: 0 };
 

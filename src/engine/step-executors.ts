@@ -64,7 +64,13 @@ export type SecurityStepKind =
   | "mark-passwords-applied"
   | "update-start-credentials";
 
-type CoreStepKind = Exclude<StepKind, SwitchoverStepKind | PromotionStepKind | SecurityStepKind>;
+/** The steps that the standby feature executes. */
+export type StandbyStepKind = "mark-standby" | "record-standby" | "reset-archive" | "detach-standby";
+
+type CoreStepKind = Exclude<
+  StepKind,
+  SwitchoverStepKind | PromotionStepKind | SecurityStepKind | StandbyStepKind
+>;
 
 /**
  * Timeout for `FLUSHALL ASYNC`. Memory is freed in the background, but the command still scans the keyspace

@@ -1,4 +1,5 @@
 import type { Address } from "../cluster/snapshot.ts";
+import type { StandbyMarker, StandbyRecord } from "../cluster/standby-status.ts";
 import type { FailoverPauseRecord } from "../state/state-records.ts";
 import type { InitialMaster, StopMode } from "../runtimes/interface/node-host.ts";
 import type { OwnedResource, DesiredNodeState } from "../runtimes/runtime.ts";
@@ -70,6 +71,11 @@ export type Step =
   | { do: "delete-data"; node: NodeId }
   | { do: "install-data"; node: NodeId; files: FileToInstall[] }
   | { do: "set-initial-master"; node: NodeId; initialMaster: InitialMaster }
+  | { do: "mark-standby"; nodes: NodeId[]; marker: StandbyMarker }
+  | { do: "record-standby"; record: StandbyRecord }
+  | { do: "reset-archive" }
+  /** `unsynced` are the replicas that may lack some of the new master's data. */
+  | { do: "detach-standby"; node: NodeId; replicas: NodeId[]; unsynced: NodeId[] }
   | { do: "await-synced"; node: NodeId; stallTimeoutMs: number }
   /** A null `stamp` deletes all data that was ever set aside. */
   | { do: "delete-aside"; node: NodeId; stamp: number | null }
@@ -119,7 +125,7 @@ export function formatResourceName({ kind, name }: OwnedResource): string {
  * Step kinds that only update Vedette's own state. They are not shown, because they do not affect the user's
  * decision.
  */
-const HIDDEN_STEP_KINDS: readonly StepKind[] = ["bind-state-dir", "set-desired-state"];
+const HIDDEN_STEP_KINDS: readonly StepKind[] = ["bind-state-dir", "set-desired-state", "record-standby"];
 
 /** Describes the steps of a plan for a user who reviews it. */
 export function describeVisibleSteps(steps: readonly Step[]): string[] {
@@ -207,6 +213,14 @@ export function describeStep(step: Step): string {
       return `install the data on ${step.node}`;
     case "set-initial-master":
       return `configure ${step.node} to start with master ${step.initialMaster.master.host}:${step.initialMaster.master.port} at config epoch ${step.initialMaster.epoch}`;
+    case "mark-standby":
+      return `configure ${step.nodes.join(", ")} to start as ${step.marker.state === "following" ? "a standby" : "an ordinary cluster"}`;
+    case "record-standby":
+      return `record the standby of ${step.record.source} as ${step.record.phase}`;
+    case "reset-archive":
+      return "end the cluster's own archive, which stays in the backup store";
+    case "detach-standby":
+      return `make ${step.node} the master, with the other nodes as its replicas`;
     case "await-synced":
       return `wait until ${step.node} is in sync with its master and eligible for promotion`;
     case "delete-aside":

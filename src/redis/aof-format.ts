@@ -39,6 +39,8 @@ export function getCommandName({ argv: [name] }: Pick<ScannedAofCommand, "argv">
 export interface AofCommandListener {
   /** With `Infinity`, the arguments share their memory with the scanned chunks. */
   maxArgBytes: number;
+  /** The listener ignores later arguments, so they may be left out. */
+  maxArgs?: number;
   onCommand(command: ScannedAofCommand): void;
 }
 
@@ -102,13 +104,14 @@ export class AofScanner {
     const count = this.readLength(chunk, start, ARRAY_PREFIX);
     if (count <= 0) return 0;
     const maxBytes = this.getArgBytes(count);
+    const maxArgs = this.listener?.maxArgs ?? count;
     const argv: Buffer[] = [];
     let position = this.lineEnd;
     for (let index = 0; index < count; index++) {
       const length = this.readLength(chunk, position, BULK_STRING_PREFIX);
       position = this.lineEnd + length + 2;
       if (length < 0 || position > chunk.length) return 0;
-      if (maxBytes === null) continue;
+      if (maxBytes === null || index >= maxArgs) continue;
       const arg = chunk.subarray(this.lineEnd, this.lineEnd + Math.min(length, maxBytes));
       argv.push(maxBytes === Infinity ? arg : Buffer.from(arg));
     }

@@ -184,6 +184,7 @@ class ClusterBuilder {
     return {
       name: "mymaster",
       hosts: [],
+      standby: null,
       localHost: null,
       sshConfig: null,
       agentPort: 16_379,

@@ -67,6 +67,8 @@ const chainFieldsSchema = z.object({
   node: displayTextSchema,
   runId: z.string(),
   redisVersion: z.string().nullable(),
+  /** The node's `maxmemory` when the chain started; 0 for none. Absent in older manifests. */
+  maxMemoryBytes: countSchema.optional(),
   compression: z.enum(BACKUP_COMPRESSIONS),
   encryption: z.literal("age").nullable(),
   /** Identifies the public keys of an encrypted chain; see `toChainEncoding`. Absent in older manifests. */

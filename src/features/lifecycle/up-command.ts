@@ -7,6 +7,7 @@ import { findConfiguredMemoryShortage } from "../../cluster/host-memory.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeSecretSource, getTlsFiles } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
+import type { Context } from "../../engine/context.ts";
 import type { Step } from "../../engine/steps.ts";
 import {
   getAlertmanagerPasswordFile,
@@ -27,6 +28,12 @@ import { upOperation } from "./up.ts";
 import { getRiskConsent } from "./eviction-check.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
+/** The operation that `up` runs for a cluster, and the summary if it is not the usual one. */
+export interface UpVariant {
+  operation: typeof upOperation;
+  render?: (snapshot: Snapshot) => string;
+}
+
 /**
  * Implements `vedette up`: starts the cluster, or its missing parts, and applies configuration changes.
  * @param installSecrets see `withGeneratedSecrets`
@@ -34,6 +41,7 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 export async function runUpCommand(
   invocation: Invocation,
   installSecrets?: () => Promise<void>,
+  selectVariant = async (_: Context): Promise<UpVariant> => ({ operation: upOperation }),
 ): Promise<number> {
   const { io, options } = invocation;
   const warn = (line: string) => io.log(line);
@@ -50,10 +58,12 @@ export async function runUpCommand(
     ? null
     : findConfiguredMemoryShortage(ctx.topology.redis.nodes, totalmem());
   if (shortage !== null) warn(`warning: ${shortage.message}; ${formatAdvice(shortage.advice)}`);
-  const operation = withGeneratedSecrets(invocation, upOperation, installSecrets);
+  const variant = await selectVariant(ctx);
+  const operation = withGeneratedSecrets(invocation, variant.operation, installSecrets);
   return runOperationInCli(invocation, ctx, operation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("up", steps, colors),
     result: ({ steps, ms, snapshot }, colors) =>
+      variant.render?.(snapshot) ??
       renderUpSummary(ctx.topology, snapshot, {
         steps,
         ms,

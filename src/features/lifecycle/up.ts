@@ -239,21 +239,28 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult, Cont
   },
   run: async (ctx, request) => {
     const startedAt = ctx.clock.monotonic();
-    const steps = await bringClusterUp(ctx, request);
-    recordStateLocation(ctx.topology);
-    const snapshot = await observeCluster(ctx);
-    const started = steps.flatMap((step) => (step.do === "start" ? step.node : []));
-    const running = snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node);
-    await reportOutdatedScripts(
-      ctx,
-      running.filter((node) => !started.includes(node)),
-    );
-    const findings = evaluateFindings(ctx.topology, snapshot);
-    const status = toStatusJson(ctx.topology, snapshot, findings, await probeAvailability(ctx, snapshot));
-    return { steps, snapshot, ms: ctx.clock.monotonic() - startedAt, status };
+    return summarizeUp(ctx, await bringClusterUp(ctx, request), startedAt);
   },
   toJson: ({ status }) => status,
 };
+
+/**
+ * Records where a started cluster is, and observes it for the result of `up`.
+ * @param startedAt monotonic ms
+ */
+export async function summarizeUp(ctx: Context, steps: Step[], startedAt: number): Promise<UpResult> {
+  recordStateLocation(ctx.topology);
+  const snapshot = await observeCluster(ctx);
+  const started = steps.flatMap((step) => (step.do === "start" ? step.node : []));
+  const running = snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node);
+  await reportOutdatedScripts(
+    ctx,
+    running.filter((node) => !started.includes(node)),
+  );
+  const findings = evaluateFindings(ctx.topology, snapshot);
+  const status = toStatusJson(ctx.topology, snapshot, findings, await probeAvailability(ctx, snapshot));
+  return { steps, snapshot, ms: ctx.clock.monotonic() - startedAt, status };
+}
 
 function warnOfDowngrade({ runtime, report }: Context): void {
   const build = runtime.stateDirectory.getAppliedBuild();

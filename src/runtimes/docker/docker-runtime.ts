@@ -334,6 +334,8 @@ function createNodeConfigManager(docker: DockerCluster): NodeConfigManager {
       await files.markApplied(getDisk(id), requireNode(topology, id), changes);
     },
 
+    markStandby: async (id, marker) => files.markStandby(getDisk(id), marker),
+
     async resetRole(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
       if (initialMaster === null) return files.resetStartRecords(getDisk(id));
       if ((await findContainer(id))?.pid)

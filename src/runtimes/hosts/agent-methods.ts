@@ -57,6 +57,7 @@ const REQUIRED_LOCKS: {
     updateStartCredentials: "operation",
     markApplied: "operation",
     resetRole: "operation",
+    markStandby: "operation",
   },
   data: {
     getDiskUsage: "none",

@@ -133,6 +133,7 @@ export function createHostsRuntime(
       prepare: async (id, initialMaster) => getHost(id).api.config.prepare(id, initialMaster),
       updateStartCredentials: async (id) => getHost(id).api.config.updateStartCredentials(id),
       markApplied: async (id, changes) => getHost(id).api.config.markApplied(id, changes),
+      markStandby: async (id, marker) => getHost(id).api.config.markStandby(id, marker),
       resetRole: async (id, initialMaster) => getHost(id).api.config.resetRole(id, initialMaster),
     },
     effectiveConfig: {

@@ -1,4 +1,5 @@
 import type { NodeProcess, Progress } from "../../cluster/snapshot.ts";
+import type { StandbyMarker } from "../../cluster/standby-status.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { ClusterOnDiskState } from "./node-records.ts";
@@ -180,6 +181,8 @@ export interface NodeConfigManager {
    * missing then starts without it.
    */
   resetRole(node: NodeId, initialMaster: InitialMaster | null): Promise<void>;
+  /** Writes the marker that makes a node's next starts those of a standby, or ordinary ones again. */
+  markStandby(node: NodeId, marker: StandbyMarker): Promise<void>;
 }
 
 /** Reads the settings that nodes actually use, which differ from the topology after it was edited. */

@@ -389,6 +389,8 @@ function createNodeConfigManager({
       await files.markApplied(getDisk(pods, id), requireNode(topology, id), changes);
     },
 
+    markStandby: async (id, marker) => files.markStandby(getDisk(pods, id), marker),
+
     async resetRole(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
       const [disk, node] = [getDisk(pods, id), requireNode(topology, id)];
       if (initialMaster === null) return files.resetStartRecords(disk);

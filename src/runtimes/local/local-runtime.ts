@@ -1,5 +1,6 @@
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { NodeProcess, OperationKind, Progress } from "../../cluster/snapshot.ts";
+import { formatStandbyMarker, type StandbyMarker } from "../../cluster/standby-status.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
@@ -295,6 +296,10 @@ function createNodeConfigManager(host: LocalHost): NodeConfigManager {
         await files.remove(paths.lastSeen(id));
       for (const recordFile of ["started", "sentinels"])
         await files.remove(`${paths.nodeDir(node)}/${recordFile}`);
+    },
+
+    async markStandby(id: NodeId, marker: StandbyMarker): Promise<void> {
+      await files.replace(`${paths.nodeDir(requireNode(topology, id))}/standby`, formatStandbyMarker(marker));
     },
 
     async prepare(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {

@@ -32,8 +32,11 @@ import { createOtherCredentialsError, describeChangedPassword, planCredentials }
 
 type CommandInput = Pick<Invocation, "io" | "options">;
 
-/** Implements `vedette up` for a cluster with a state directory on this machine, with or without saved credentials. */
-export async function runUpWithCredentialsCommand(invocation: Invocation): Promise<number> {
+/** Runs `vedette up` for a cluster with a state directory on this machine, with or without saved credentials. */
+export async function runUpWithCredentialsCommand(
+  invocation: Invocation,
+  runUp = runUpCommand,
+): Promise<number> {
   const { credentialsFile } = invocation.options;
   const topology = preloadTopology(invocation.options);
   const credentials =
@@ -44,11 +47,11 @@ export async function runUpWithCredentialsCommand(invocation: Invocation): Promi
           `reading ${credentialsFile}`,
           Date.now(),
         );
-  if (credentials === null) return runUpCommand(invocation);
+  if (credentials === null) return runUp(invocation);
   await assertNoOtherCredentials(topology, credentials, readText);
   // The workstation that sent the file has done this.
   if (credentialsFile === undefined && !prepareSuppliedPasswords(invocation, topology, credentials)) return 0;
-  return runUpCommand(invocation, () => installCredentials(invocation, topology, credentials));
+  return runUp(invocation, () => installCredentials(invocation, topology, credentials));
 }
 
 /** Lists the files of the state directory that the saved credentials fill, in the order of writing. */

@@ -29,6 +29,7 @@ export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: re
       "UNLINK k",
     ],
   },
+  { feature: "a standby", commands: ["COMMAND", "DBSIZE"] },
   { feature: "vedette flush-all", commands: ["FLUSHALL"] },
   {
     feature: "vedette lost-writes",

@@ -1,4 +1,5 @@
 import type { AcceptedPasswords } from "../../interface/credentials.ts";
+import { formatStandbyMarker, type StandbyMarker } from "../../../cluster/standby-status.ts";
 import { renderContainerNodeConf } from "../../../render/compose/docker-config-files.ts";
 import { applyConfChanges, type ConfChange } from "../../../render/redis/conf-merge.ts";
 import {
@@ -197,6 +198,10 @@ export class ContainerNodeConfigFiles {
     const { appliedTemplate } = await this.readWorkingCopy(disk, node);
     if (appliedTemplate !== null)
       await writeNodeFiles(disk, { [getRenderedFileName(node)]: applyConfChanges(appliedTemplate, changes) });
+  }
+
+  async markStandby(disk: NodeDiskAccess, marker: StandbyMarker): Promise<void> {
+    await writeNodeFiles(disk, { standby: formatStandbyMarker(marker) });
   }
 
   /** Resets the records of the last start. Files in a volume cannot be deleted, and an empty start record would count as damaged. */

@@ -1,0 +1,321 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Address } from "../../cluster/snapshot.ts";
+import { PARKED_ADDRESS, type StandbyProgress } from "../../cluster/standby-status.ts";
+import type { RedisNode } from "../../config/topology.ts";
+import { requireNode, withPooledConnections, type Context } from "../../engine/context.ts";
+import { WakeableSleep } from "../../engine/wakeable-sleep.ts";
+import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
+import { getCommandBytes, type ArchiveChain } from "../archive/archive-chain.ts";
+import { FeedSession, type SegmentSource } from "./feed-session.ts";
+import { assertCanLoadBase, assertFitsMemory, parseUsedMemory } from "./plan-capacity.ts";
+import { canReload, selectUpstream, type FeedingState, type StandbyNode } from "./plan-feeding.ts";
+import {
+  convertPosition,
+  findNextChain,
+  getPositionTimes,
+  locatePosition,
+  toArchiveEnd,
+  type ChainPosition,
+} from "./plan-position.ts";
+import { listenForReplica, type SyncRequest } from "./replica-listener.ts";
+import type { CommandRules } from "./screen-segment.ts";
+import type { SourceArchive } from "./source-archive.ts";
+import { pointReplica, readCommandRules, readNodes, type NodeReading } from "./standby-nodes.ts";
+import { StandbyProblemError, toStandbyProblem, type StandbyProblem } from "./standby-problem.ts";
+
+/** The intervals in ms at which the feeder checks the nodes, reads the latest manifest, lists the chains and reports. */
+const INTERVAL_MS = { pass: 250, manifest: 750, listing: 5_000, report: 2_000 };
+
+/** After a failure, the feeder waits this many times the attempt's duration, because a base file can take minutes to download. */
+const RETRY = { factor: 2, minMs: 2_000 };
+
+type LocatedNode = NodeReading & StandbyNode & { place: ChainPosition | null };
+
+/** Feeds one node from the source's archive, and makes the other nodes replicate from it. See docs/decisions/standby.md. */
+export class Feeder {
+  private readonly sleep: WakeableSleep;
+  private readonly lastRunAt = { manifest: -Infinity, listing: -Infinity, report: -Infinity };
+  private progress: StandbyProgress | null = null;
+  private latest: ArchiveChain | null = null;
+  private archiveProblem: StandbyProblem | null = null;
+  private fed: LocatedNode | null = null;
+  private request: SyncRequest | null = null;
+  /** The last session. It stays after its connection has closed, because it knows where the chain's last transaction ends. */
+  private session: FeedSession | null = null;
+  private rules: CommandRules | null = null;
+  private transfer: { isBase: boolean; done: Promise<void> } | null = null;
+  private failure: { chainId: string; isBase: boolean; problem: StandbyProblem; retryAt: number } | null =
+    null;
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly node: RedisNode,
+    private readonly archive: SourceArchive,
+    private readonly source: SegmentSource,
+  ) {
+    this.sleep = new WakeableSleep(ctx.clock);
+  }
+
+  /** Runs until `signal` aborts or the cluster no longer follows its source. The caller must hold the archive lock. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { ctx, node } = this;
+    const { store } = ctx.runtime;
+    this.progress = await store.read(STANDBY_PROGRESS_RECORD);
+    const { address, server } = await listenForReplica(ctx, node, (request) => {
+      this.request?.socket.destroy();
+      this.session?.close();
+      this.request = request;
+      this.sleep.wake();
+    });
+    try {
+      await withPooledConnections(ctx, [], async (pooled) => {
+        while (!signal.aborted && (await store.read(STANDBY_RECORD))?.phase === "following") {
+          await this.runPass(pooled, address);
+          await this.sleep.sleep(INTERVAL_MS.pass, signal);
+        }
+      });
+    } finally {
+      server.close();
+      this.request?.socket.destroy();
+      this.session?.close();
+      await this.transfer?.done;
+      // Otherwise the node would send its password to the next process that listens on this port.
+      await pointReplica(ctx, node.id, PARKED_ADDRESS).catch(() => {});
+      // A promotion reports the position at which the nodes have ended.
+      await this.report(await this.readLocatedNodes(ctx), this.progress?.problem ?? null);
+    }
+  }
+
+  private async runPass(pooled: Context, address: Address): Promise<void> {
+    await this.refreshArchive();
+    const nodes = await this.readLocatedNodes(pooled);
+    const problem = await this.steer(nodes, address).catch(toStandbyProblem);
+    await this.report(nodes, this.archiveProblem ?? problem ?? this.failure?.problem ?? null);
+  }
+
+  private async readLocatedNodes(ctx: Context): Promise<LocatedNode[]> {
+    const nodes: LocatedNode[] = [];
+    // One at a time, so that a chain's index is read once.
+    for (const reading of await readNodes(ctx)) nodes.push(await this.locate(reading));
+    this.archive.keepIndexes(nodes.flatMap(({ place }) => place?.chain.id ?? []));
+    this.fed = nodes.find(({ id }) => id === this.node.id) ?? null;
+    return nodes;
+  }
+
+  private isDue(task: keyof Feeder["lastRunAt"]): boolean {
+    const now = this.ctx.clock.monotonic();
+    if (now - this.lastRunAt[task] < INTERVAL_MS[task]) return false;
+    this.lastRunAt[task] = now;
+    return true;
+  }
+
+  private async refreshArchive(): Promise<void> {
+    if (!this.isDue("manifest")) return;
+    try {
+      this.latest = await this.archive.refresh(this.isDue("listing") || this.archiveProblem !== null);
+      this.archiveProblem = null;
+    } catch (error) {
+      this.archiveProblem = toStandbyProblem(error);
+    }
+  }
+
+  /** Adds a node's position. Without the store, a node that has not moved keeps the position of the last report. */
+  private async locate(reading: NodeReading): Promise<LocatedNode> {
+    const { id, replId, offset, isLoading, hasDiverged } = reading;
+    if (isLoading || hasDiverged) return { ...reading, place: null, position: null };
+    const place = locatePosition(this.archive.chains, reading);
+    const index = place && (await this.archive.index(place.chain).catch(() => null));
+    if (place === null || index === null) {
+      const last = this.progress?.positions[id];
+      return { ...reading, place, position: last?.replId === replId && last.offset <= offset ? last : null };
+    }
+    const times = getPositionTimes(index, place.bytes, this.isAtEnd(place));
+    return { ...reading, place, position: { replId, offset, ...times } };
+  }
+
+  /** Returns true if no complete transaction follows a position in its chain. */
+  private isAtEnd({ chain, bytes }: ChainPosition): boolean {
+    const { session } = this;
+    const total = getCommandBytes(chain);
+    const isAllSent = session?.chainId === chain.id && session.sentBytes === total;
+    return bytes >= (isAllSent ? session.committedBytes : total);
+  }
+
+  private get isCaughtUp(): boolean {
+    const place = this.fed?.place ?? null;
+    return place !== null && place.chain === this.latest && this.isAtEnd(place) && this.transfer === null;
+  }
+
+  /** Points each node at its master, and starts the next transfer. Returns what prevents that. */
+  private async steer(nodes: readonly LocatedNode[], address: Address): Promise<StandbyProblem | null> {
+    const { ctx, fed, latest } = this;
+    const master = nodes.find(({ replicaOf }) => replicaOf === null);
+    if (master !== undefined) return { kind: "other", message: `${master.id} has been made a master` };
+    if (fed === null || fed.isLoading || latest === null) return null;
+    if (fed.hasDiverged) {
+      this.session?.close();
+      return { kind: "command", message: `${fed.id} has rejected a command from the archive` };
+    }
+    if (!isDeepStrictEqual(fed.replicaOf, address)) await pointReplica(ctx, fed.id, address);
+    const others = nodes.filter((node) => node !== fed);
+    const next = await this.findNextPosition(fed.place, latest);
+    const needsReload = next === null && this.transfer === null;
+    const mayReload = needsReload && this.archiveProblem === null && canReload(fed, others);
+    await this.pointOthers(nodes, fed, this.getState(mayReload, needsReload));
+    const isParked = others.every(({ upstream }) => upstream === "parked");
+    if (this.transfer === null && mayReload && isParked) this.reload(latest, fed);
+    else if (this.transfer === null && !mayReload) await this.continueAt(next ?? fed.place, fed);
+    if (!needsReload || mayReload || others.length > 0) return null;
+    return {
+      kind: "nodes",
+      message: `${fed.id} must reload, but no other node has a complete copy meanwhile`,
+    };
+  }
+
+  /** Returns the position from which the fed node continues, in its own chain or the next one. Null if it must reload. */
+  private async findNextPosition(
+    place: ChainPosition | null,
+    latest: ArchiveChain,
+  ): Promise<ChainPosition | null> {
+    if (place === null || place.chain.id === latest.id) return place;
+    if (!this.isAtEnd(place)) {
+      const { failure } = this;
+      const isStuck = failure?.isBase === true || failure?.chainId === place.chain.id;
+      return isStuck && (failure.isBase || failure.problem.kind !== "store") ? null : place;
+    }
+    const next = findNextChain(this.archive.chains, place.chain, latest);
+    return next && convertPosition(place, await this.archive.index(next));
+  }
+
+  private getState(mayReload: boolean, needsReload: boolean): FeedingState {
+    if (mayReload || this.transfer?.isBase === true) return "reloading";
+    if (this.isCaughtUp) return "caught-up";
+    return needsReload || this.failure !== null ? "stopped" : "applying";
+  }
+
+  private async pointOthers(
+    nodes: readonly LocatedNode[],
+    fed: LocatedNode,
+    state: FeedingState,
+  ): Promise<void> {
+    for (const [index, node] of nodes.entries()) {
+      // After a partition, two hosts have a feeder. `selectFedNode` keeps the first one.
+      const isFedByOther = node.upstream === "feeder" && node.link === "up" && index < nodes.indexOf(fed);
+      const upstream = selectUpstream(node, fed, state);
+      if (node === fed || node.isLoading || isFedByOther || node.upstream === upstream) continue;
+      const address = upstream === "parked" ? PARKED_ADDRESS : requireNode(this.ctx.topology, upstream);
+      await pointReplica(this.ctx, node.id, address);
+    }
+  }
+
+  /** Returns the node's open request if the feeder can answer it now. Otherwise makes the node send a new one. */
+  private takeRequest(): SyncRequest | null {
+    const { request } = this;
+    this.request = null;
+    this.session?.close();
+    return request?.socket.destroyed === false ? request : null;
+  }
+
+  private mayRetry(chain: ArchiveChain): boolean {
+    return this.failure?.chainId !== chain.id || this.ctx.clock.monotonic() >= this.failure.retryAt;
+  }
+
+  private reload(chain: ArchiveChain, { id, server, maxMemoryBytes }: LocatedNode): void {
+    const request = this.mayRetry(chain) ? this.takeRequest() : null;
+    if (request === null) return;
+    const session = (this.session = new FeedSession(request.socket, this.source, { chain, bytes: 0 }));
+    this.startTransfer(session, true, async () => {
+      this.rules = await readCommandRules(this.ctx, this.node);
+      await session.sendBase(chain, (header) => {
+        assertCanLoadBase(header, server, chain);
+        assertFitsMemory(parseUsedMemory(header), maxMemoryBytes, chain);
+        this.failure = null;
+        this.ctx.report(`${id} loads the archive chain ${chain.id}`);
+      });
+      await this.waitForLoad(session, chain);
+    });
+  }
+
+  /** The node's `INFO` shows its previous position until it has loaded the base. It closes the connection if that fails. */
+  private async waitForLoad(session: FeedSession, chain: ArchiveChain): Promise<void> {
+    const isLoaded = (): boolean => this.fed?.link === "up" && this.fed.place?.chain.id === chain.id;
+    while (!isLoaded() && !session.isClosed) await this.ctx.clock.sleep(INTERVAL_MS.pass / 5);
+    if (!isLoaded())
+      throw new StandbyProblemError(
+        "other",
+        `${this.node.id} did not load ${chain.base.file}; its log says why`,
+      );
+  }
+
+  private async continueAt(place: ChainPosition | null, { replId, offset }: LocatedNode): Promise<void> {
+    if (place === null) return;
+    const { chain } = place;
+    let { session } = this;
+    if (session === null || session.isClosed || session.chainId !== chain.id) {
+      const request = this.takeRequest();
+      if (request === null) return;
+      // The node may have applied more, or restarted, between its INFO and its request.
+      if (request.replId !== replId || request.offset !== offset) return void request.socket.destroy();
+      session = this.session = new FeedSession(request.socket, this.source, place);
+      this.rules = null;
+      await session.resume(chain, offset);
+    }
+    if (this.failure !== null && this.failure.chainId !== chain.id && !this.failure.isBase)
+      this.failure = null;
+    if (session.sentBytes === getCommandBytes(chain) || !this.mayRetry(chain)) return;
+    const open = session;
+    this.startTransfer(open, false, async () => {
+      this.rules ??= await readCommandRules(this.ctx, this.node);
+      await open.sendSegments(await this.archive.index(chain), this.rules, () =>
+        assertFitsMemory(this.fed?.usedBytes ?? 0, this.fed?.maxMemoryBytes ?? 0, chain),
+      );
+    });
+  }
+
+  /** Runs a transfer in the background. A node that closes its connection is no problem, because it connects again. */
+  private startTransfer(session: FeedSession, isBase: boolean, send: () => Promise<void>): void {
+    const { clock } = this.ctx;
+    const startedAt = clock.monotonic();
+    const noteFailure = (error: unknown): void => {
+      if (session.isClosed && !(error instanceof StandbyProblemError)) return;
+      if (isBase) session.close();
+      const retryAt =
+        clock.monotonic() + Math.max(RETRY.minMs, RETRY.factor * (clock.monotonic() - startedAt));
+      this.failure = { chainId: session.chainId, isBase, problem: toStandbyProblem(error), retryAt };
+    };
+    const done = send()
+      .then(() => void (this.failure = null), noteFailure)
+      .finally(() => {
+        this.transfer = null;
+        this.sleep.wake();
+      });
+    this.transfer = { isBase, done };
+  }
+
+  private async report(nodes: readonly LocatedNode[], problem: StandbyProblem | null): Promise<void> {
+    const { ctx, latest, progress: previous } = this;
+    const now = ctx.clock.now();
+    const positions = nodes.flatMap(({ id, position }) =>
+      position === null ? [] : [[id, position] as const],
+    );
+    const times = positions.map(([, { completeUntil }]) => completeUntil);
+    const defaultIntervalMs = ctx.topology.backup.archiveIntervalMs;
+    const progress: StandbyProgress = {
+      at: now,
+      archive: latest
+        ? toArchiveEnd(latest, previous, { now, defaultIntervalMs })
+        : (previous?.archive ?? null),
+      fedNode: this.node.id,
+      positions: Object.fromEntries(positions),
+      completeUntil: times.length > 0 ? Math.max(...times) : (previous?.completeUntil ?? null),
+      isCaughtUp: this.isCaughtUp,
+      isReloading: this.transfer?.isBase === true,
+      problem,
+    };
+    if (problem?.message !== previous?.problem?.message)
+      ctx.report(problem === null ? "the standby continues" : `the standby has stopped: ${problem.message}`);
+    if (!this.isDue("report") && isDeepStrictEqual({ ...previous, at: now }, progress)) return;
+    this.progress = progress;
+    await ctx.runtime.store.write(STANDBY_PROGRESS_RECORD, progress, { synced: false });
+  }
+}

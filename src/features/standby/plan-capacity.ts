@@ -1,0 +1,46 @@
+// Whether a standby's node can load and hold its source's data.
+import { formatBytes } from "../../base/units.ts";
+import { formatRelease, getRdbVersion, type Release } from "../../cluster/version-compatibility.ts";
+import type { ArchiveChain } from "../archive/archive-chain.ts";
+import { StandbyProblemError } from "./standby-problem.ts";
+
+/** Redis and Valkey load each other's files up to this RDB version. */
+const LAST_SHARED_RDB_VERSION = 11;
+
+/** Throws if a server cannot load the RDB file that starts with `header`. A release that is newer than Vedette's table passes. */
+export function assertCanLoadBase(header: Buffer, server: Release, chain: ArchiveChain): void {
+  const [, magic, digits] = /^(REDIS(?=\d{4})|VALKEY)(\d{3,4})/.exec(header.toString("latin1", 0, 9)) ?? [];
+  if (magic === undefined) throw new StandbyProblemError("damage", `${chain.base.file} is not an RDB file`);
+  const version = Number(digits);
+  const isForeign = version > LAST_SHARED_RDB_VERSION && magic !== server.product?.toUpperCase();
+  if (!isForeign && version <= (getRdbVersion(server) ?? Infinity)) return;
+  throw new StandbyProblemError(
+    "version",
+    `the source's data has RDB version ${version}, which ${formatRelease(server)} cannot load`,
+  );
+}
+
+/** Returns the memory that the server used when it wrote an RDB file (rdbSaveInfoAuxFields), or 0 if the header does not say. */
+export function parseUsedMemory(header: Buffer): number {
+  const name = "\x08used-mem";
+  const at = header.subarray(0, 512).indexOf(name, 0, "latin1");
+  const value = header.subarray(at + name.length);
+  const [encoding = 0] = value;
+  if (at === -1 || value.length < 21) return 0;
+  // Up to 2 GiB, the value is an integer of 1, 2 or 4 bytes. Above that, it is text.
+  if (encoding >= 0xc0 && encoding <= 0xc2) return value.readIntLE(1, 2 ** (encoding - 0xc0));
+  return Number(value.toString("latin1", 1, 1 + encoding)) || 0;
+}
+
+/**
+ * Throws if data of `usedBytes` is above a node's `maxmemory` (0 for none), unless the source has no higher limit. A full cache is
+ * always near its limit, and a replica is often slightly above it.
+ */
+export function assertFitsMemory(usedBytes: number, maxMemoryBytes: number, chain: ArchiveChain): void {
+  const sourceLimit = chain.maxMemoryBytes || Infinity;
+  if (maxMemoryBytes === 0 || usedBytes <= maxMemoryBytes || sourceLimit <= maxMemoryBytes) return;
+  throw new StandbyProblemError(
+    "memory",
+    `the source's data needs ${formatBytes(usedBytes)}, but the standby's maxmemory is ${formatBytes(maxMemoryBytes)}`,
+  );
+}

@@ -1,0 +1,163 @@
+import { createRefusalError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
+import { formatBytes, formatDuration, formatUtcTime } from "../../base/units.ts";
+import { hasDiverged } from "../../cluster/divergence.ts";
+import { canEvictKeys } from "../../cluster/eviction.ts";
+import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import {
+  getSilenceLimitMs,
+  isStillArchiving,
+  type SourceArchiveEnd,
+  type StandbyPosition,
+  type StandbyProgress,
+  type StandbyRecord,
+} from "../../cluster/standby-status.ts";
+import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
+import { createStopStep, SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
+import { HEARTBEAT_INTERVAL_MS } from "../backup/catalog/store-heartbeat.ts";
+
+export type Promotion = NonNullable<StandbyRecord["promotion"]>;
+
+/**
+ * Returns why the source may still accept writes, or null if it has stopped.
+ *
+ * @param heartbeat the time in the source's heartbeat file (Unix ms), which continues while its archive fails or starts a chain
+ */
+export function describeLiveSource(
+  archive: SourceArchiveEnd,
+  heartbeat: number | null,
+  now: number,
+): string | null {
+  const limitMs = getSilenceLimitMs(archive);
+  if (isStillArchiving(archive, now)) {
+    const silentMs = Math.max(0, Math.round((now - archive.changedAt) / 1000) * 1000);
+    return `is still archiving: its archive changed ${silentMs / 1000} s ago, and counts as stopped after ${formatDuration(limitMs)}`;
+  }
+  if (archive.isFinal || heartbeat === null || heartbeat < archive.until + limitMs) return null;
+  return now - heartbeat > 2 * HEARTBEAT_INTERVAL_MS
+    ? null
+    : `was still running at ${formatUtcTime(heartbeat)}, although its archive ends at ${formatUtcTime(archive.until)}`;
+}
+
+/** Returns true if a report shows that a node has at least the archive up to `end`. */
+export function hasAppliedArchive(
+  { archive, isCaughtUp, completeUntil }: StandbyProgress,
+  end: SourceArchiveEnd,
+): boolean {
+  return (isCaughtUp && archive?.mark === end.mark) || (completeUntil ?? 0) > end.until;
+}
+
+/** Returns a node's position if it still has the data of the feeder's last report. */
+function findPosition(status: RedisStatus, progress: StandbyProgress | null): StandbyPosition | null {
+  const position = progress?.positions[status.node];
+  const isCurrent = position?.replId === status.replId && position.offset <= (status.offset ?? 0);
+  return isCurrent && !hasDiverged(status) ? position : null;
+}
+
+/**
+ * Selects the node with the most of the archive. If no position is known, as after a crash of all nodes, it selects the one
+ * with the most keys. The others then keep their data as safety copies.
+ *
+ * @throws {VedetteError} if no node has data, or it would evict keys as master
+ */
+export function selectPromotedNode(topology: Topology, snapshot: Snapshot): Omit<Promotion, "epoch"> {
+  const action = `promoting ${topology.name}`;
+  const progress = snapshot.standby?.progress ?? null;
+  const [best] = snapshot.nodes
+    .filter(({ state, node }) => state === "up" && !snapshot.excludedNodes?.has(node))
+    .map((status) => ({
+      status,
+      position: findPosition(status, progress),
+      keys: Object.values(status.keys ?? {}).reduce((sum, count) => sum + count, 0),
+      isPromotable: topology.redis.nodes.some(({ id, priority }) => id === status.node && priority > 0),
+    }))
+    .filter(({ position, keys }) => position !== null || keys > 0)
+    .toSorted(
+      (a, b) =>
+        (b.position?.completeUntil ?? 0) - (a.position?.completeUntil ?? 0) ||
+        (a.position && a.status.replId === b.status.replId
+          ? (b.status.offset ?? 0) - (a.status.offset ?? 0)
+          : b.keys - a.keys) ||
+        Number(b.isPromotable) - Number(a.isPromotable) ||
+        Number(b.status.node === progress?.fedNode) - Number(a.status.node === progress?.fedNode),
+    );
+  if (best === undefined)
+    throw createRefusalError(
+      `${action}: no running node has the source's data`,
+      advise`run ${vedette`up`}, then ${vedette`status`}`,
+    );
+  const { status, position } = best;
+  const excessBytes = (status.memoryBytes ?? 0) - (status.maxMemoryBytes ?? 0);
+  if (progress?.problem?.kind === "memory" && canEvictKeys(status) && excessBytes > 0)
+    throw createRefusalError(
+      `${action}: ${status.node} would evict ${formatBytes(excessBytes)} of keys`,
+      advise`give the standby the source's maxmemory, and run ${vedette`up`}`,
+    );
+  return {
+    node: status.node,
+    completeUntil: position?.completeUntil ?? null,
+    lastWriteAt: position?.lastWriteAt ?? null,
+  };
+}
+
+/**
+ * Plans the rest of a promotion whose node is chosen. The markers stay until that node is a master, so a node that restarts
+ * before then keeps its data. From then on, it waits for the Sentinels like any other.
+ */
+export function planPromotion(
+  topology: Topology,
+  record: StandbyRecord & { promotion: Promotion },
+  { snapshot, onDisk }: { snapshot: Snapshot; onDisk: ClusterOnDiskState },
+): Step[] {
+  const { node, epoch } = record.promotion;
+  const isIncluded = (id: NodeId): boolean => snapshot.excludedNodes?.has(id) !== true;
+  const { host, port } = topology.redis.nodes.find(({ id }) => id === node) ?? topology.redis.nodes[0];
+  const chosen = snapshot.nodes.find((each) => each.node === node);
+  const others = snapshot.nodes.filter((each) => each !== chosen && isIncluded(each.node));
+  const replicas = others.filter(({ role }) => role === "replica");
+  const unsynced = replicas.filter(({ replId, link }) => replId !== chosen?.replId || link === "sync");
+  const detaching: Step[] = [
+    { do: "record-standby", record },
+    {
+      do: "detach-standby",
+      node,
+      replicas: replicas.map((each) => each.node),
+      unsynced: unsynced.map((each) => each.node),
+    },
+    { do: "record-standby", record: { ...record, phase: "starting" } },
+  ];
+  const sentinels = topology.sentinel.nodes.map(({ id }) => id).filter(isIncluded);
+  // A Sentinel that has this epoch may already have decided on a failover.
+  const unassigned = sentinels.filter(
+    (id) => !onDisk.sentinels.some((each) => each.node === id && each.epoch >= epoch),
+  );
+  const nodes = listAllNodes(topology)
+    .map(({ id }) => id)
+    .filter(isIncluded);
+  return [
+    ...(record.phase === "detaching" ? detaching : []),
+    ...unassigned.flatMap((id): Step[] => [
+      createStopStep(id, "kill"),
+      { do: "set-initial-master", node: id, initialMaster: { master: { host, port }, epoch } },
+    ]),
+    { do: "mark-standby", nodes, marker: { state: "promoted", of: record.of } },
+    { do: "set-desired-state", nodes, up: true },
+    ...sentinels.map((id): Step => ({ do: "start", node: id, force: false })),
+    { do: "await", condition: "sentinels-reachable", stallTimeoutMs: 15_000 },
+    { do: "record-standby", record: { ...record, phase: "promoted" } },
+    { do: "start-supervisor" },
+    { do: "shorten-info-period" },
+    {
+      do: "await",
+      condition: "settled",
+      stallTimeoutMs: SETTLE_TIMEOUT_MS,
+      except: others
+        .filter(({ state }) => state === "down" || state === "unreachable")
+        .map((each) => each.node),
+    },
+    { do: "set-periods" },
+    { do: "set-down-after" },
+  ];
+}

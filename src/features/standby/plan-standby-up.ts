@@ -1,0 +1,75 @@
+import { createRefusalError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
+import type { StandbyRecord } from "../../cluster/standby-status.ts";
+import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
+import type { Step, StepKind } from "../../engine/steps.ts";
+
+/**
+ * What `up` does with a cluster.
+ *
+ * - `ordinary`: it is no standby. A promoted cluster stays one as long as `standby.of` is unchanged.
+ * - `follow`: it starts as the standby that it is
+ * - `convert`: it becomes a standby, or changes its source
+ */
+export type UpMode = "ordinary" | "follow" | "convert";
+
+/** @throws {VedetteError} if only a promotion can continue from this state */
+export function selectUpMode({ name, standby }: Topology, record: StandbyRecord | null): UpMode {
+  const action = `starting cluster ${name}`;
+  if (record?.phase === "detaching" || record?.phase === "starting")
+    throw createRefusalError(`${action}: its promotion is unfinished`, advise`run ${vedette`promote`}`);
+  if (standby !== null && standby.of !== record?.of) return "convert";
+  if (record === null || record.phase === "promoted") return "ordinary";
+  if (standby !== null) return record.phase === "following" ? "follow" : "convert";
+  throw createRefusalError(
+    `${action}: it is a standby of ${record.source}, but vedette.yaml has no standby section`,
+    advise`put ${setting("standby.of", record.of)} back into ${CONFIG_FILE}; only ${vedette`promote`} ends a standby`,
+  );
+}
+
+/** The steps of an ordinary start that need neither a master nor Sentinels. */
+const KEPT_STEPS: readonly StepKind[] = [
+  "bind-state-dir",
+  "prepare",
+  "start",
+  "stop",
+  "start-supervisor",
+  "await-supervisor",
+  "reconfigure",
+  "prepare-aux-services",
+  "start-aux-service",
+  "reload-aux-service",
+  "await-aux-services",
+];
+
+/**
+ * Turns the plan of an ordinary start into that of a standby. The Sentinels get their configuration, but do not start.
+ *
+ * @param excluded the nodes on hosts that the operator has excluded
+ */
+export function planStandbyStart(
+  topology: Topology,
+  ordinary: readonly Step[],
+  record: StandbyRecord,
+  excluded: ReadonlySet<NodeId> = new Set(),
+): Step[] {
+  const isSentinel = (id: NodeId): boolean => topology.sentinel.nodes.some((node) => node.id === id);
+  const nodes = listAllNodes(topology).flatMap(({ id }) => (excluded.has(id) ? [] : id));
+  const steps = ordinary.flatMap((step): Step[] => {
+    if (step.do === "set-desired-state")
+      return [{ ...step, nodes: step.nodes.filter((id) => !isSentinel(id)) }];
+    return KEPT_STEPS.includes(step.do) && !(step.do === "start" && isSentinel(step.node)) ? [step] : [];
+  });
+  // A node needs its directory before the marker, and the marker before any process may start it.
+  const marking: Step[] = [
+    { do: "mark-standby", nodes, marker: { state: "following", of: record.of } },
+    ...(record.phase === "following"
+      ? []
+      : ([
+          { do: "reset-archive" },
+          { do: "record-standby", record: { ...record, phase: "following" } },
+        ] as const)),
+  ];
+  const at = steps.findIndex((step) => step.do === "set-desired-state");
+  return steps.toSpliced(at, 0, ...marking);
+}

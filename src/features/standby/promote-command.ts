@@ -1,0 +1,33 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
+import { formatUtcTime } from "../../base/units.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { openContext } from "../../terminal/open-context.ts";
+import { runOperationInCli } from "../../terminal/run-operation.ts";
+import { promoteOperation, type PromotionResult } from "./promote.ts";
+
+/** Implements `vedette promote`. */
+export function runPromoteCommand(invocation: Invocation): Promise<number> {
+  const ctx = openContext(invocation.io, invocation.options);
+  const request = { force: invocation.options.force === true };
+  return runOperationInCli(invocation, ctx, promoteOperation, request, {
+    result: (result) => renderPromotion(ctx.topology.name, result),
+  });
+}
+
+function renderPromotion(
+  name: string,
+  { source, master, completeUntil, lastWriteAt }: PromotionResult,
+): string {
+  const format = (time: string): string => formatUtcTime(Date.parse(time));
+  return [
+    `${name} was promoted with ${master} as its master, and has its own archive.`,
+    completeUntil === null
+      ? `It is unknown which writes of ${source} it has, because no node knew its position in the archive.`
+      : `It has every write that ${source} made before ${format(completeUntil)}.`,
+    ...(lastWriteAt === null ? [] : [`The last of them was at ${format(lastWriteAt)}.`]),
+    "Stop the old site, or keep it stopped: nothing prevents it from accepting writes, which this cluster would never get.",
+    formatAdvice(advise`Give the applications the addresses from ${vedette`connect-info`}`),
+    "",
+  ].join("\n");
+}

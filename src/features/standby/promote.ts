@@ -1,0 +1,240 @@
+import { pollLastValue } from "../../base/clock.ts";
+import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
+import { formatUtcTime } from "../../base/units.ts";
+import { describeCompleteness } from "../../cluster/checks/standby-checks.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { SourceArchiveEnd, StandbyRecord } from "../../cluster/standby-status.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { appendHistory, withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import type { Operation } from "../../engine/operation.ts";
+import { assertHostsAvailable } from "../../engine/preconditions.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { Lease } from "../../state/cluster-store.ts";
+import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
+import { withArchiveLock } from "../archive/archive-run.ts";
+import { readStoreHeartbeat } from "../backup/catalog/store-heartbeat.ts";
+import { computeRestoreEpoch } from "../restore/plan-restore.ts";
+import { toArchiveEnd } from "./plan-position.ts";
+import {
+  describeLiveSource,
+  hasAppliedArchive,
+  planPromotion,
+  selectPromotedNode,
+  type Promotion,
+} from "./plan-promotion.ts";
+import { openSourceStore, SourceArchive } from "./source-archive.ts";
+import { standbyExecutors, waitForFeeder } from "./standby-executors.ts";
+
+/** The result of `vedette promote`. */
+export interface PromotionResult {
+  /** The full name of the cluster that the standby has followed. */
+  source: string;
+  /** The node that became master. */
+  master: NodeId;
+  /** The cluster has all writes that the source made before this time. Null if the node's position in the archive was unknown. */
+  completeUntil: string | null;
+  /** The second of the source's last write that the cluster has. Null if that is unknown, or the archive chain had no write. */
+  lastWriteAt: string | null;
+}
+
+interface PromotionRequest {
+  force: boolean;
+}
+
+/** Turns a standby into an ordinary cluster, or completes an interrupted promotion. */
+export const promoteOperation: Operation<PromotionRequest, { source: string }, PromotionResult> = {
+  propose: async (ctx, request) => {
+    const { name } = ctx.topology;
+    const { source, phase } = await requireRecord(ctx);
+    if (phase !== "following") return { plan: { source }, question: null };
+    await assertHostsAvailable(ctx, `promoting ${name}`);
+    const [{ warning }, snapshot] = await Promise.all([
+      inspectSource(ctx, source, request),
+      observeCluster(ctx),
+    ]);
+    if (snapshot.nodes.every(({ pid }) => pid === null))
+      throw createRefusalError(
+        `promoting ${name}: the standby is not running`,
+        advise`run ${vedette`up`} first`,
+      );
+    const state = warning ?? describeCompleteness(snapshot.standby?.progress ?? null);
+    const text = `${name} will stop following ${source}, and accept writes; ${state}. Make sure that the old site is stopped, and stays stopped. Promote ${name}?`;
+    return { plan: { source }, question: { text, answer: "yes" } };
+  },
+  run: (ctx, request, _, signal) =>
+    withLease(ctx, "promote", "change", async (lease) => {
+      const stored = await requireRecord(ctx);
+      if (stored.phase === "promoted" && stored.promotion !== undefined)
+        return toResult(stored.source, stored.promotion);
+      await assertHostsAvailable(ctx, `promoting ${ctx.topology.name}`);
+      await startMissingProcesses(ctx, lease);
+      if (stored.phase === "following") await applyRestOfArchive(ctx, lease, stored, request);
+      const record = await stopFeeder(ctx, stored, request, signal);
+      const [snapshot, onDisk] = await Promise.all([observeCluster(ctx), ctx.runtime.nodeRecords.read()]);
+      const steps = planPromotion(ctx.topology, record, { snapshot, onDisk });
+      const beforeStep = async (step: Step): Promise<void> => {
+        if (step.do === "start-supervisor") await announce(ctx, record.source, record.promotion);
+      };
+      await runSteps(ctx, "promote", lease, steps, { executors: standbyExecutors, beforeStep });
+      return toResult(record.source, record.promotion);
+    }),
+};
+
+async function requireRecord({ topology, runtime }: Context): Promise<StandbyRecord> {
+  const record = await runtime.store.read(STANDBY_RECORD);
+  if (record !== null && record.phase !== "converting") return record;
+  throw createRefusalError(
+    `promoting ${topology.name}: the cluster is not a standby`,
+    topology.standby === null
+      ? advise`to move the master role within a cluster, run ${vedette`switchover`}`
+      : advise`run ${vedette`up`} to start it as one`,
+  );
+}
+
+/**
+ * Reads the end of the source's archive, which is null if the store fails.
+ *
+ * @throws {VedetteError} without `force`, unless the source is known to have stopped
+ */
+async function inspectSource(
+  ctx: Context,
+  source: string,
+  { force }: PromotionRequest,
+): Promise<{ end: SourceArchiveEnd | null; warning: string | null }> {
+  const { topology, runtime, clock } = ctx;
+  const read = async (): Promise<{ end: SourceArchiveEnd; warning: string | null }> => {
+    const store = await openSourceStore(ctx);
+    const latest = await new SourceArchive(store, source, new AbortController().signal).refresh(true);
+    const heartbeat = Date.parse((await readStoreHeartbeat(store, latest.origin?.id ?? "")) ?? "") || null;
+    const options = { now: clock.now(), defaultIntervalMs: topology.backup.archiveIntervalMs };
+    const end = toArchiveEnd(latest, await runtime.store.read(STANDBY_PROGRESS_RECORD), options);
+    const reason = describeLiveSource(end, heartbeat, options.now);
+    return { end, warning: reason && `${source} ${reason}` };
+  };
+  const { end, warning } = await read().catch((error: unknown) => ({
+    end: null,
+    warning: `it is unknown whether ${source} still runs, and what its archive has: ${describeError(error)}`,
+  }));
+  if (warning === null || force) return { end, warning };
+  throw createRefusalError(
+    `promoting ${topology.name}: ${warning}`,
+    advise`stop the old site with ${vedette`down`} there, or make sure that it is lost, and try again; ${vedette`promote --force`} does not wait, and loses the writes that the standby lacks`,
+  );
+}
+
+/** Starts the nodes that are down, as after a reboot in the middle of a promotion, and the supervisor, which runs the feeder. */
+async function startMissingProcesses(ctx: Context, lease: Lease): Promise<void> {
+  const stopped = (await ctx.runtime.nodes.inspect())
+    .filter(
+      ({ node, state }) => state === "stopped" && ctx.topology.redis.nodes.some(({ id }) => id === node),
+    )
+    .map(({ node }) => node);
+  const steps: Step[] = [
+    { do: "set-desired-state", nodes: stopped, up: true },
+    ...stopped.map((node): Step => ({ do: "start", node, force: false })),
+    { do: "start-supervisor" },
+  ];
+  if (stopped.length > 0 || !(await ctx.runtime.supervisor.getStatus()).running)
+    await runSteps(ctx, "promote", lease, steps, { isPartial: true });
+}
+
+/** Waits until a node has the whole archive, unless `force` gives up the rest. */
+async function applyRestOfArchive(
+  ctx: Context,
+  lease: Lease,
+  { source }: StandbyRecord,
+  request: PromotionRequest,
+): Promise<void> {
+  const { end } = await inspectSource(ctx, source, request);
+  if (end === null) return;
+  try {
+    await lease.whileWaiting(() => waitForFeeder(ctx, (progress) => hasAppliedArchive(progress, end)));
+  } catch (error) {
+    if (!(error instanceof VedetteError)) throw error;
+    if (request.force) return ctx.report(`warning: ${error.message}`);
+    throw createRefusalError(
+      `${error.message}, but the archive ends at ${formatUtcTime(end.until)}`,
+      advise`${error.remedy ?? ""}; or give up the later writes with ${vedette`promote --force`}`,
+    );
+  }
+}
+
+/** Ends the feeding, and returns the record with the node to promote. After a refusal, the standby follows its source again. */
+async function stopFeeder(
+  ctx: Context,
+  stored: StandbyRecord,
+  { force }: PromotionRequest,
+  signal: AbortSignal,
+): Promise<StandbyRecord & { promotion: Promotion }> {
+  const { topology, runtime } = ctx;
+  const { promotion: chosen } = stored;
+  if (stored.phase === "starting" && chosen !== undefined) return { ...stored, promotion: chosen };
+  const record: StandbyRecord = { ...stored, phase: "detaching" };
+  const applied = (await runtime.store.read(STANDBY_PROGRESS_RECORD))?.completeUntil ?? Infinity;
+  await runtime.store.write(STANDBY_RECORD, record);
+  // The feeder releases the lock when it sees that phase.
+  const snapshot = await withArchiveLock({ ...ctx, report: () => {} }, signal, () =>
+    observeLoadedNodes(ctx, chosen),
+  );
+  const isUp = snapshot.nodes.some(({ node, state }) => node === chosen?.node && state === "up");
+  if (chosen !== undefined && isUp) return { ...record, promotion: chosen };
+  if (chosen !== undefined && !force)
+    throw createRefusalError(
+      `promoting ${topology.name}: ${chosen.node} is not running, and may have accepted writes since an earlier attempt made it master`,
+      advise`bring it back, or promote another node with ${vedette`promote --force`}`,
+    );
+  try {
+    const selected = selectPromotedNode(topology, snapshot);
+    if (!force && (selected.completeUntil ?? 0) < applied)
+      throw createRefusalError(
+        `promoting ${topology.name}: the node that had the whole archive has failed`,
+        advise`run ${vedette`promote`} again`,
+      );
+    const epoch = computeRestoreEpoch(snapshot, await runtime.nodeRecords.read());
+    return { ...record, promotion: { ...selected, epoch } };
+  } catch (error) {
+    if (chosen === undefined) await runtime.store.write(STANDBY_RECORD, { ...stored, phase: "following" });
+    throw error;
+  }
+}
+
+/** How long a started node may take to reply, in ms. A node that makes progress with its data gets longer. */
+const NODE_START_TIMEOUT_MS = 10_000;
+
+/** Observes the cluster once the chosen node, or else any node, has loaded its data. */
+function observeLoadedNodes(ctx: Context, chosen: Promotion | undefined): Promise<Snapshot> {
+  let loaded = "";
+  const observe = async (): Promise<Snapshot> => {
+    const snapshot = await observeCluster(ctx);
+    loaded = snapshot.nodes.map(({ progress }) => progress?.done).join();
+    return snapshot;
+  };
+  const isReady = ({ nodes }: Snapshot): boolean =>
+    nodes.some(({ node, state }) => state === "up" && node === (chosen?.node ?? node));
+  return pollLastValue(observe, isReady, {
+    timeoutMs: NODE_START_TIMEOUT_MS,
+    intervalMs: 200,
+    progress: () => loaded,
+  });
+}
+
+/** Says that clients can connect, because the replicas may take minutes to follow. */
+async function announce(
+  ctx: Context,
+  source: string,
+  { node, epoch, completeUntil }: Promotion,
+): Promise<void> {
+  const time = completeUntil === null ? "an unknown time" : formatUtcTime(completeUntil);
+  const cause = `promoted from a standby of ${source}, with its writes up to ${time}`;
+  await appendHistory(ctx, { kind: "config", node, epoch, cause, by: "vedette promote" });
+  ctx.report(`${node} is the master; waiting for its replicas`);
+}
+
+function toResult(source: string, { node, completeUntil, lastWriteAt }: Promotion): PromotionResult {
+  const toText = (time: number | null): string | null =>
+    time === null ? null : new Date(time).toISOString();
+  return { source, master: node, completeUntil: toText(completeUntil), lastWriteAt: toText(lastWriteAt) };
+}

@@ -1,0 +1,50 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
+import { describeCompleteness } from "../../cluster/checks/standby-checks.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { withLease } from "../../engine/context.ts";
+import { nullIfDamaged } from "../../engine/damaged-records.ts";
+import { STANDBY_RECORD } from "../../state/standby-records.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { runUpWithCredentialsCommand } from "../backup/credentials/up-credentials-command.ts";
+import { runUpCommand, type UpVariant } from "../lifecycle/up-command.ts";
+import { upOperation } from "../lifecycle/up.ts";
+import { selectUpMode } from "./plan-standby-up.ts";
+
+/** Implements `vedette up`, for a standby and for an ordinary cluster. */
+export function runUpOrStandbyCommand(invocation: Invocation): Promise<number> {
+  return runUpWithCredentialsCommand(invocation, (input, installSecrets) =>
+    runUpCommand(input, installSecrets, async ({ topology, runtime }): Promise<UpVariant> => {
+      const record = await runtime.store.read(STANDBY_RECORD).catch(nullIfDamaged);
+      if (selectUpMode(topology, record) !== "ordinary")
+        return {
+          operation: (await import("./standby-up.ts")).standbyUpOperation,
+          render: renderStandbySummary,
+        };
+      return {
+        operation: record !== null && topology.standby === null ? upAfterPromotionOperation : upOperation,
+      };
+    }),
+  );
+}
+
+/** Forgets the promotion once the file has no `standby`, so that adding it again makes the cluster a standby again. */
+const upAfterPromotionOperation: typeof upOperation = {
+  ...upOperation,
+  run: async (ctx, ...args) => {
+    const { store } = ctx.runtime;
+    await withLease(ctx, "up", "change", () =>
+      store.update(STANDBY_RECORD, (record) => (record?.phase === "promoted" ? null : record)),
+    );
+    return upOperation.run(ctx, ...args);
+  },
+};
+
+function renderStandbySummary({ cluster, standby, nodes }: Snapshot): string {
+  return [
+    `${cluster} is a standby of ${standby?.source}; ${describeCompleteness(standby?.progress ?? null)}`,
+    ...nodes.map(({ node, host, port }) => `  ${node}  ${host}:${port} (read-only)`),
+    formatAdvice(advise`If the source is lost, run ${vedette`promote`}`),
+    "",
+  ].join("\n");
+}
