@@ -67,12 +67,7 @@ export function registerPageRoutes(
     // Hono provides the path's parameters only until the handler has returned.
     const params = { ...Object.fromEntries(query), ...request.req.param() };
     return (view: ConsolePageModel): Promise<PageContent> => {
-      const input = {
-        topology,
-        view,
-        params,
-        canRunJobs: canRunJobs(request) && view.snapshot.standby === undefined,
-      };
+      const input = { topology, view, params, canRunJobs: canRunJobs(request) };
       const key = JSON.stringify([page.title, params, input.canRunJobs]);
       const contents = cache.get(view) ?? new Map<string, Promise<PageContent>>();
       const content = contents.get(key) ?? renderContent(page, input);

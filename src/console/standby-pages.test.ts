@@ -33,7 +33,7 @@ it("shows a stopped standby as degraded, with the cause", async () => {
   expect(text).toContain("the standby has stopped: timeout");
 });
 
-it.each(["/", "/nodes", "/nodes/redis-1", "/nodes/redis-2", "/backups", "/incidents", "/jobs"])(
+it.each(["/", "/nodes", "/nodes/redis-1", "/nodes/redis-2", "/backups", "/jobs"])(
   "offers only `up` on %s",
   async (path) => {
     const { status, html } = await fetchStandbyPage(

@@ -49,7 +49,7 @@ export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus)
 }
 
 /** The commands that the findings about a data node suggest, and that a standby refuses. */
-const REFUSED_COMMANDS: readonly unknown[] = ["start", "restart", "reinit", "switchover", "doctor"];
+const REFUSED_COMMANDS: readonly unknown[] = ["start", "restart", "reinit", "switchover"];
 
 function replaceRefusedAdvice(finding: Finding): Finding {
   if (!finding.remedy.some((part) => isCommandPart(part) && REFUSED_COMMANDS.includes(part.args[0])))

@@ -43,7 +43,7 @@ export function renderBackupsPage(input: PageInput): Html {
   const list = getLoadedValue(latest);
   return html`<div class="heading">
       <h1>Backups</h1>
-      ${canRunJobs ? html`<a class="button end" href="/job/backup">Back up now</a>` : null}
+      ${canRunJobs && view.snapshot.standby === undefined ? html`<a class="button end" href="/job/backup">Back up now</a>` : null}
     </div>
     ${renderProblemsCard(input, findings)}
     ${renderCard(

@@ -15,7 +15,7 @@ export interface PageInput {
   view: ConsolePageModel;
   /** The path and query parameters. They are untrusted. */
   params: Record<string, string | undefined>;
-  /** False for a read-only session, and on a standby, whose only action is in the menu. */
+  /** False for a read-only session. */
   canRunJobs: boolean;
 }
 

@@ -116,13 +116,14 @@ function renderFindings(input: PageInput, findings: readonly Finding[]): Html {
 
 /** @param shownAction the action of the group, which is not repeated */
 function renderFinding(
-  { topology, canRunJobs }: PageInput,
+  { topology, view, canRunJobs }: PageInput,
   { code, severity, node, message, action, remedy }: Finding,
   shownAction: string | null,
   related: Html | null,
 ): Html {
   const advice = html`<p class="finding-meta">
-    <span>${renderRemedy(remedy)}</span> ${canRunJobs ? renderJobLink(remedy) : null}
+    <span>${renderRemedy(remedy)}</span>
+    ${canRunJobs && view.snapshot.standby === undefined ? renderJobLink(remedy) : null}
     ${["memory", "application"].includes(FINDINGS[code].group) ? html`<a class="do" href="/memory">Memory and load</a>` : null}
   </p>`;
   return html`<li data-key="${code} ${node}">

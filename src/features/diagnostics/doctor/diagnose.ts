@@ -128,7 +128,7 @@ function isConsequenceOf({ code, evidence }: Diagnosis, baseFindings: readonly D
 const REPLICATION_USERS: ReadonlySet<string> = new Set(["replication", "default"]);
 
 function withCause(ctx: DoctorContext, finding: Finding): Diagnosis {
-  const { cause = "", fix = null } = ctx.snapshot.standby === undefined ? findCause(ctx, finding) : {};
+  const { cause = "", fix = null } = findCause(ctx, finding);
   return {
     ...finding,
     message: finding.message + cause,
