@@ -59,7 +59,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     usage: "backup archive",
     summary: "archive new AOF data now (the supervisor does this continuously)",
     options: [STORE_OPTION, JSON_OPTION],
-    hiddenFlags: ["--worker"],
+    hiddenFlags: ["--worker", "--final", "--before-scale-down"],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/archive/backup-archive-command.ts")).runBackupArchiveCommand,
   },

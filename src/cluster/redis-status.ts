@@ -63,6 +63,7 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     rejectedCommands: stats.rejectedCommands,
     priority: parseConfigNumber(priority) ?? replication.priority,
     fenced: isMaster && toWrite !== null && toWrite >= START_FENCE_MIN_REPLICAS,
+    ...(!isMaster && toWrite === START_FENCE_MIN_REPLICAS && { isFencedReplica: true }),
     connectedReplicas: isMaster ? countOnlineReplicas(replication) : null,
     ...(isMaster && { replicaLinks: replication.replicas.filter(({ state }) => state === "online") }),
     minReplicas: getMinReplicasStatus(replication, toWrite),

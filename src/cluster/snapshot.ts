@@ -207,6 +207,8 @@ export interface RedisStatus extends ServerStatus {
   priority: number | null;
   /** True while safe start blocks writes on this master. */
   fenced: boolean;
+  /** Set on a replica that has the same fence, and would reject writes after a promotion. */
+  isFencedReplica?: true;
   /**
    * The number of replicas that the master lists as online. Excludes clients without a listening port, such
    * as `redis-cli --rdb`.

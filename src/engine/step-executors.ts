@@ -64,7 +64,13 @@ export type SecurityStepKind =
   | "mark-passwords-applied"
   | "update-start-credentials";
 
-type CoreStepKind = Exclude<StepKind, SwitchoverStepKind | PromotionStepKind | SecurityStepKind>;
+/** The steps with which `down` completes the archive. */
+export type ArchiveStepKind = "archive-writes" | "archive-last-writes";
+
+type CoreStepKind = Exclude<
+  StepKind,
+  SwitchoverStepKind | PromotionStepKind | SecurityStepKind | ArchiveStepKind
+>;
 
 /**
  * Timeout for `FLUSHALL ASYNC`. Memory is freed in the background, but the command still scans the keyspace

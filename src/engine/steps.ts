@@ -39,6 +39,8 @@ export type Step =
   | { do: "stop"; node: NodeId; mode: StopMode; timeoutMs: number }
   /** `isMasterStopped` says that the node will have no master to resume from, because the plan stops that too. */
   | { do: "persist-data"; node: NodeId; isMasterStopped?: true }
+  | { do: "archive-writes" }
+  | { do: "archive-last-writes" }
   | { do: "restore-save-points"; node: NodeId }
   | { do: "reconfigure"; nodes: NodeId[] }
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
@@ -147,6 +149,10 @@ export function describeStep(step: Step): string {
       return step.mode === "kill" ? `kill ${step.node}` : `stop ${step.node}`;
     case "persist-data":
       return `persist all data of ${step.node} to disk`;
+    case "archive-writes":
+      return "archive the latest writes while clients can still write";
+    case "archive-last-writes":
+      return "reject writes on every data node, archive the last writes, and mark the archive as final";
     case "restore-save-points":
       return `restore the save points of ${step.node}, if an interrupted shutdown has removed them`;
     case "reconfigure":

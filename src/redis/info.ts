@@ -214,6 +214,8 @@ export function getPersistenceInfo(info: ParsedInfo) {
     lastAofRewriteOk: field.oneOf("aof_last_bgrewrite_status", "ok", "err"),
     /** The size of the AOF files plus the unwritten AOF buffer, in bytes. */
     aofBytes: addOrNull(field.count("aof_current_size"), field.count("aof_buffer_length")),
+    /** The bytes that the server has not written to its AOF yet; null if the AOF is disabled. */
+    aofBufferBytes: field.count("aof_buffer_length"),
     /** The AOF size after the last rewrite, in bytes. A change indicates that the files were rewritten. */
     aofBaseBytes: field.count("aof_base_size"),
   };

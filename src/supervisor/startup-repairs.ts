@@ -68,7 +68,11 @@ export function findSafeStartConfigReverts(
     if (node === undefined || status.state !== "up" || heldNodes.includes(node.id)) return [];
     return status.role === "master"
       ? planFenceRepair(topology, node, status, snapshot)
-      : [...planPromotionGuard(status, snapshot), ...planPriorityRepair(node, status, snapshot)];
+      : [
+          ...planPromotionGuard(status, snapshot),
+          ...planPriorityRepair(node, status, snapshot),
+          ...planReplicaFenceRepair(node, status, snapshot),
+        ];
   });
 }
 
@@ -170,6 +174,18 @@ function planPriorityRepair(
       generation: `${status.runId}`,
     },
   ];
+}
+
+/** Lifts the fence that an interrupted `down` has left on a replica, once the master accepts writes again. */
+function planReplicaFenceRepair(
+  node: RedisNode,
+  status: RedisStatus,
+  { nodes, master }: Snapshot,
+): SafeStartConfigRevert[] {
+  if (status.isFencedReplica !== true || !isConnectedReplica(status)) return [];
+  if (!nodes.some((each) => each.node === master?.node && each.role === "master" && !each.fenced)) return [];
+  const [settings, reason] = [getMinReplicasSettings(node), "its master accepts writes"];
+  return [{ node: node.id, settings, reason, delayMs: 0, generation: `${status.runId}` }];
 }
 
 function getMinReplicasSettings(node: RedisNode): string[] {

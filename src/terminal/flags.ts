@@ -110,10 +110,12 @@ export const FLAGS = [
   "--webhook-file <file>",
 
   // Hidden, and passed only by Vedette's own processes
+  "--before-scale-down", // archive the last writes for `down` on Kubernetes
   "--confirmed <impacts>", // the impacts that the user confirmed in the console, one per line
   "--credentials-file <file>", // the decrypted credentials that a workstation has sent to a host
   "--eviction-checked",
   "--expired",
+  "--final", // reject writes, archive the last ones and mark the chain as final
   "--if-due",
   "--progress", // report progress on stderr even with --json
   "--reboot-phase <phase>",

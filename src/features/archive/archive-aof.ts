@@ -57,6 +57,7 @@ import {
   type ReplacedAofChain,
 } from "../../state/state-records.ts";
 import { findEncodingChange } from "./encoding-policy.ts";
+import { clearFinalMarks, shouldStayFinal } from "./final-mark.ts";
 import { releaseArchivedFiles, releaseStoredFiles } from "./held-files.ts";
 import { decideRollover } from "./rollover-policy.ts";
 import {
@@ -88,11 +89,14 @@ const EMPTY_STATE: AofArchiveState = {
  * Each run either extends the active chain or starts a new one. If a run is killed, the next one redoes its
  * work: a stored file counts only once the chain's manifest lists it. A chain ends only on evidence that its node
  * cannot continue it, never because the node does not respond.
+ *
+ * @param isForced true to archive even if the chain is final and the cluster is still stopping
  */
 export async function archiveAof(
   ctx: Context,
   store: BackupStore,
   signal: AbortSignal,
+  isForced = false,
 ): Promise<AofArchiveRunResult> {
   const { runtime, clock } = ctx;
   assertArchiveEnabled(ctx);
@@ -101,8 +105,13 @@ export async function archiveAof(
       const job = await createArchiveRunContext(ctx, store, signal);
       await assertStorePresent(ctx, store, job.action);
       const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
+      const readAt = clock.monotonic();
+      const stored = record.chain === null ? null : await readActiveChain(job, record.chain);
+      if (stored !== null && !isForced && (await shouldStayFinal(job, stored)))
+        return toArchiveRunResult(store, stored, { addedBytes: 0, newChainReason: null });
+      const active = await clearFinalMarks(job, stored);
       const waiting = await finishReplacedChains(job, record.replacedChains);
-      const pass = await runArchivePass(job, record);
+      const pass = await runArchivePass(job, record, active, readAt);
       const { chain, addedBytes, newChainReason, position, replaced } = pass;
       const { id, node, from, until } = chain;
       const replacedChains = replaced === undefined ? waiting : [...waiting, replaced];
@@ -167,13 +176,14 @@ async function releaseOnAllNodes(
   await Promise.all(nodes.filter(isReachable).map(release));
 }
 
+/** @param readAt when the manifest of `active` was read (monotonic ms) */
 async function runArchivePass(
   job: AofArchiveRunContext,
   record: AofArchiveState,
+  active: ArchiveChain | null,
+  readAt: number,
 ): Promise<ArchivePassResult> {
   const { ctx, snapshot, store } = job;
-  const readAt = ctx.clock.monotonic();
-  const active = record.chain === null ? null : await readActiveChain(job, record.chain);
   if (record.position === null || active === null || active.ended !== null) {
     const reason =
       active?.damage === undefined ? "there is no active chain" : "the previous chain is damaged";
@@ -382,9 +392,12 @@ async function readActiveChain(job: AofArchiveRunContext, id: string): Promise<A
  * this cluster's. A copied state directory refers to the original cluster's chain, which must not be
  * extended.
  */
-function toOwnChain({ origin }: AofArchiveRunContext, recorded: ArchiveChain | null): ArchiveChain | null {
+function toOwnChain(
+  { ctx, origin }: AofArchiveRunContext,
+  recorded: ArchiveChain | null,
+): ArchiveChain | null {
   if (recorded === null || (recorded.origin !== null && recorded.origin.id !== origin?.id)) return null;
-  return { ...recorded, origin };
+  return { ...recorded, origin, intervalMs: ctx.topology.backup.archiveIntervalMs };
 }
 
 /** Closes the old chain, which has all of the node's files, and starts a new one from the current base. */

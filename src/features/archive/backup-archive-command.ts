@@ -4,10 +4,13 @@ import { deleteExpiredChains } from "./archive-upkeep.ts";
 import { runArchiveWorker } from "./archive-worker.ts";
 import { archiveAof } from "./archive-aof.ts";
 import { archiveAofToOtherStore } from "./archive-to-other-store.ts";
+import { archiveLastWrites } from "./archive-last-writes.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";
 import { toWindowJson } from "./archive-chain.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
+import { openContext } from "../../terminal/open-context.ts";
+import { archiveBeforeScaleDown } from "../lifecycle/archive-before-stop.ts";
 import { openLowPriorityBackupContext } from "../backup/open-backups.ts";
 import { renderAofArchiveResult } from "./render-archive.ts";
 import type { AofArchiveRunResult } from "./archive-run.ts";
@@ -25,7 +28,12 @@ export async function runBackupArchiveCommand(invocation: Invocation): Promise<n
   const { io, options } = invocation;
   const signal = createInterruptAbortSignal(io, "archiving");
   if (options.worker === true) return runArchiveWorker(invocation, signal).then(() => 0);
+  if (options.beforeScaleDown === true) {
+    printJson(io, { schema: 1, ...(await archiveBeforeScaleDown(openContext(io, options))) });
+    return 0;
+  }
   const { ctx, store } = await openLowPriorityBackupContext(io, options);
+  if (options.final === true) return archiveLastWrites(ctx, store, signal).then(() => 0);
   const archive =
     store.location === getBackupStoreLocation(ctx.topology) ? archiveAof : archiveAofToOtherStore;
   const result = await archive(ctx, store, signal).catch(async (error: unknown) => {

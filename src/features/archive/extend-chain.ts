@@ -335,6 +335,7 @@ export async function createAofChainFromBase(
       delays: [],
       unobserved: [],
       segments: [],
+      intervalMs: backup.archiveIntervalMs,
       ended: null,
     };
     const save = async (stored: ArchiveChain, end: number) => {

@@ -24,6 +24,7 @@ import { printJson } from "../../terminal/io.ts";
 import { formatPreflight, reportPreflightRefusal } from "../upgrade/preflight/render-preflight.ts";
 import { runInSupervisorPod, createUnsupportedOnKubernetesError } from "./pod-exec.ts";
 import { describeEvictionSettings } from "../lifecycle/up-command.ts";
+import { formatArchiveOutcome } from "../lifecycle/archive-before-stop.ts";
 import { getRiskConsent } from "../lifecycle/eviction-check.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
@@ -130,9 +131,9 @@ export function runKubernetesDownCommand(invocation: WorkstationInvocation): Pro
     );
   return runOperationInCli(invocation, createRemoteContext(invocation), stopPodsOperation, null, {
     plan: ({ isPersistent }) =>
-      `stop the supervisor, Sentinel and data node pods, and ${isPersistent ? "keep their volumes" : "delete their data"}`,
-    result: ({ retainedData }) =>
-      `${invocation.topology.name} is down; ${retainedData}. To start it again, run ${formatAdvice(vedette`up`)}`,
+      `${invocation.topology.backup.pointInTime ? "reject writes and archive the last ones, then " : ""}stop the supervisor, Sentinel and data node pods, and ${isPersistent ? "keep their volumes" : "delete their data"}`,
+    result: ({ retainedData, isArchiveComplete }) =>
+      `${invocation.topology.name} is down; ${retainedData}.${formatArchiveOutcome(isArchiveComplete)} To start it again, run ${formatAdvice(vedette`up`)}`,
   });
 }
 

@@ -1,10 +1,11 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { SwitchoverScheduleJson } from "../../cluster/switchover-schedule.ts";
-import { VedetteError } from "../../base/errors.ts";
+import { describeError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { deleteClusterObjects, replacePods, scaleClusterToZero } from "../../runtimes/kubernetes/deploy.ts";
 import { hasPersistentVolumes } from "../../runtimes/kubernetes/deployment-checks.ts";
+import { KubectlOperation } from "../../runtimes/kubernetes/kubectl.ts";
 import { runInSupervisorPod, tryRunInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { RestartPlan } from "../lifecycle/plan-restart.ts";
@@ -12,6 +13,7 @@ import { assertImpactsConfirmed, type Operation } from "../../engine/operation.t
 import { KUBERNETES_STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
 import { proposePodRestart } from "./restart-dry-run.ts";
 import { parseErrorDocument } from "../../base/reported-error.ts";
+import { formatArchiveWarning, type ShutdownArchiveOutcome } from "../lifecycle/archive-before-stop.ts";
 import type { DownResult } from "../lifecycle/down.ts";
 import type { RestartResult } from "../lifecycle/restart.ts";
 
@@ -73,16 +75,44 @@ export const stopPodsOperation: Operation<null, { isPersistent: boolean }, DownR
   },
   run: async (ctx, _, { isPersistent }) => {
     const startedAt = performance.now();
-    await scaleClusterToZero(ctx.topology, () => cancelScheduleInPod(ctx));
+    let isArchiveComplete: boolean | null = null;
+    await scaleClusterToZero(ctx.topology, async () => {
+      await cancelScheduleInPod(ctx);
+      if (ctx.topology.backup.pointInTime) isArchiveComplete = await completeArchiveInPod(ctx);
+    });
     return {
       state: "down",
       seconds: secondsSince(startedAt),
       retainedData: isPersistent
         ? "the data is kept on its persistent volumes"
         : "its data was deleted, because the storage is ephemeral",
+      isArchiveComplete,
     };
   },
 };
+
+/** Archives the last writes, and returns `DownResult.isArchiveComplete`. Only warns on failure. */
+async function completeArchiveInPod({ topology, report }: KubectlContext): Promise<boolean | null> {
+  const action = "archiving the last writes";
+  try {
+    if ((await new KubectlOperation(topology, action).listNames("pods", "redis")).length === 0) return null;
+    report(action);
+    const output = await runInSupervisorPod(
+      topology,
+      action,
+      "backup",
+      "archive",
+      "--before-scale-down",
+      "--json",
+    );
+    const { isComplete, failure } = JSON.parse(output) as ShutdownArchiveOutcome;
+    if (failure !== null) report(formatArchiveWarning(failure));
+    return isComplete;
+  } catch (error) {
+    report(formatArchiveWarning(describeError(error)));
+    return false;
+  }
+}
 
 /**
  * Cancels the scheduled switchover, which would surprise the operator who starts the cluster again. Only warns on

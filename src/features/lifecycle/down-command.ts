@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
+import { formatArchiveOutcome } from "./archive-before-stop.ts";
 import { downOperation, cleanOperation } from "./down.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -16,8 +17,8 @@ export async function runDownCommand(invocation: Invocation): Promise<number> {
   const exception = excluded.length === 0 ? "" : `, except on ${excluded.join(", ")}`;
   return runOperationInCli(invocation, ctx, downOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("down", steps, colors),
-    result: ({ seconds, retainedData }) =>
-      `${ctx.topology.name} stopped in ${seconds.toFixed(1)} s${exception}; ${retainedData}. To start it again, run ${formatAdvice(vedette`up`)}`,
+    result: ({ seconds, retainedData, isArchiveComplete }) =>
+      `${ctx.topology.name} stopped in ${seconds.toFixed(1)} s${exception}; ${retainedData}.${formatArchiveOutcome(isArchiveComplete)} To start it again, run ${formatAdvice(vedette`up`)}`,
   });
 }
 

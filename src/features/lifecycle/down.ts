@@ -8,6 +8,7 @@ import {
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { describeRetainedData, planDown, assertDataFilesExist } from "./plan-down.ts";
+import { shouldCompleteArchive, ShutdownArchiver } from "./archive-before-stop.ts";
 import { recordStoppedFiles } from "./stopped-files.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { runSteps } from "../../engine/step-runner.ts";
@@ -24,6 +25,11 @@ export interface DownResult {
   seconds: number;
   /** Where the data is kept. */
   retainedData: string;
+  /**
+   * True if the archive has every acknowledged write, and false if it may lack the last ones. Null without
+   * `backup.pointInTime`, with `--force`, on a standby, and if no data node was running.
+   */
+  isArchiveComplete: boolean | null;
 }
 
 /** Stops the cluster. With `force`, it kills the processes instead of stopping them cleanly. */
@@ -36,10 +42,12 @@ export const downOperation: Operation<{ force: boolean }, { steps: Step[] }, Dow
   }),
   run: async (ctx, { force }) => {
     const startedAt = ctx.clock.monotonic();
-    const steps = await bringClusterDown(ctx, force);
+    const archiver = new ShutdownArchiver();
+    const steps = await bringClusterDown(ctx, force, archiver);
     await cancelScheduleAfterStop(ctx);
     const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
-    return { state: "down", seconds, retainedData: describeRetainedData(ctx.topology, steps) };
+    const retainedData = describeRetainedData(ctx.topology, steps);
+    return { state: "down", seconds, retainedData, isArchiveComplete: archiver.isComplete };
   },
 };
 
@@ -83,10 +91,14 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
  * listens on the configured addresses.
  */
 export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]> {
-  return (await prepareDown(ctx, force)).steps;
+  return (await prepareDown(ctx, force, true)).steps;
 }
 
-async function prepareDown(ctx: Context, force: boolean): Promise<{ steps: Step[]; snapshot: Snapshot }> {
+async function prepareDown(
+  ctx: Context,
+  force: boolean,
+  mayArchive: boolean,
+): Promise<{ steps: Step[]; snapshot: Snapshot }> {
   await assertHostsAvailable(ctx, `stopping cluster ${ctx.topology.name}`);
   const snapshot = await observeBeforeStop(ctx);
   assertStopTargetsManagedNodes(ctx, snapshot);
@@ -98,15 +110,30 @@ async function prepareDown(ctx: Context, force: boolean): Promise<{ steps: Step[
       .filter((id) => !snapshot.excludedNodes?.has(id));
     await assertStopKeepsData(ctx, snapshot, stopping);
   }
-  const steps = planDown(ctx.topology, snapshot, await ctx.runtime.control.listOrphanedNodes(), force);
+  const completesArchive = mayArchive && !force && shouldCompleteArchive(ctx.topology, snapshot);
+  const steps = planDown(
+    ctx.topology,
+    snapshot,
+    await ctx.runtime.control.listOrphanedNodes(),
+    force,
+    completesArchive,
+  );
   return { steps, snapshot };
 }
 
-/** Stops all processes in an order that preserves all data, and returns the executed steps. */
-export async function bringClusterDown(ctx: Context, force: boolean): Promise<Step[]> {
+/**
+ * Stops all processes in an order that preserves all data, and returns the executed steps.
+ *
+ * @param archiver archives the last writes. A restart needs none, because its next archive run stores them.
+ */
+export async function bringClusterDown(
+  ctx: Context,
+  force: boolean,
+  archiver?: ShutdownArchiver,
+): Promise<Step[]> {
   return withLease(ctx, "down", "stop", async (lease) => {
-    const { steps, snapshot } = await prepareDown(ctx, force);
-    await runSteps(ctx, "down", lease, steps);
+    const { steps, snapshot } = await prepareDown(ctx, force, archiver !== undefined);
+    await runSteps(ctx, "down", lease, steps, { executors: archiver?.executors ?? {} });
     if (!force) await recordStoppedFiles(ctx, snapshot);
     return steps;
   });

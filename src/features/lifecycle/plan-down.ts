@@ -16,12 +16,15 @@ import { createStopStep } from "../../engine/common-steps.ts";
  * to catch up (`shutdown-timeout`), so all nodes end with the same data.
  *
  * @param droppedNodes nodes that are still running but have been removed from the topology
+ * @param completesArchive true to archive the last writes. That follows the stop of the supervisor and the Sentinels,
+ *   because no process can then promote a node or lift a fence.
  */
 export function planDown(
   topology: Topology,
   snapshot: Snapshot,
   droppedNodes: NodeId[],
   force: boolean,
+  completesArchive = false,
 ): Step[] {
   const stop = (node: NodeId) => createStopStep(node, force ? "kill" : "graceful");
   const { retriesExitedServers } = RUNTIME_TRAITS[topology.runtime];
@@ -38,12 +41,14 @@ export function planDown(
   const stopsMaster = redis.some(({ id }) => masters.includes(id));
   const allMembers = [...topology.sentinel.nodes, ...topology.redis.nodes, ...listAuxServices(topology)];
   return [
+    ...(completesArchive ? [{ do: "archive-writes" } as const] : []),
     { do: "set-desired-state", nodes: allMembers.map(({ id }) => id), up: false },
     { do: "stop-supervisor", timeoutMs: 10_000 },
     // Stop the auxiliary services first, so that monitoring raises no alerts.
     ...snapshot.auxServices.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
     ...sentinels.map((node) => stop(node.id)),
     ...droppedNodes.map(stop),
+    ...(completesArchive ? [{ do: "archive-last-writes" } as const] : []),
     ...redis.flatMap(({ id }) => [...(force ? [] : planSaveBeforeStop(snapshot, id, stopsMaster)), stop(id)]),
   ];
 }
