@@ -67,9 +67,12 @@ export type SecurityStepKind =
 /** The steps that the standby feature executes. */
 export type StandbyStepKind = "mark-standby" | "record-standby" | "reset-archive" | "detach-standby";
 
+/** The steps with which `down` completes the archive. */
+export type ArchiveStepKind = "archive-writes" | "archive-last-writes";
+
 type CoreStepKind = Exclude<
   StepKind,
-  SwitchoverStepKind | PromotionStepKind | SecurityStepKind | StandbyStepKind
+  SwitchoverStepKind | PromotionStepKind | SecurityStepKind | ArchiveStepKind | StandbyStepKind
 >;
 
 /**
