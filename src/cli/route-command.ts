@@ -58,7 +58,7 @@ export async function runRoutedCommand(
       (await import("./missing-config.ts")).reportMissingConfig(spec, invocation, topology);
     // The state directory records the runtime. The follow-up of `restore --into` concerns its target.
     selectClusterInSuggestions(options.into ?? options.file);
-    await assertAllowedOnStandby(spec, topology);
+    await assertAllowedOnStandby(spec, options, topology);
     return runHere();
   }
   const route = routes[routeName];
@@ -66,7 +66,7 @@ export async function runRoutedCommand(
   const { isRemoteCluster } = await import("../config/load-topology.ts");
   if (!isRemoteCluster(topology)) {
     if (route.refusalInCluster !== undefined) throw createRefusalError(route, route.refusalInCluster);
-    await assertAllowedOnStandby(spec, topology);
+    await assertAllowedOnStandby(spec, options, topology);
     return runHere();
   }
   selectClusterInSuggestions(options.into ?? options.file, options.runtime);
@@ -146,8 +146,13 @@ export function formatOptionFlag(option: string): string {
 }
 
 /** Only a cluster that is or was a standby has the record, so the others load no code for it. */
-async function assertAllowedOnStandby({ usage }: CliCommandSpec, topology: Topology): Promise<void> {
-  if (!existsSync(join(topology.stateDir, "standby.json"))) return;
+async function assertAllowedOnStandby(
+  { usage }: CliCommandSpec,
+  options: CliOptions,
+  topology: Topology,
+): Promise<void> {
+  const isPartOfDown = options.beforeScaleDown === true;
+  if (isPartOfDown || !existsSync(join(topology.stateDir, "standby.json"))) return;
   const { assertRunsOnStandby } = await import("../features/standby/allowed-commands.ts");
   assertRunsOnStandby(usage.replace(/ [<[].*/, ""), topology);
 }

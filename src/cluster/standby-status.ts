@@ -1,5 +1,4 @@
 import type { NodeId, Topology } from "../config/topology.ts";
-import type { Snapshot } from "./snapshot.ts";
 
 /** Why a standby has stopped. */
 export const STANDBY_PROBLEM_KINDS = [
@@ -110,7 +109,7 @@ export const PARKED_ADDRESS = { host: "127.0.0.1", port: 0 };
 export function toStandbyStatus(
   { standby }: Topology,
   { record, progress }: { record: StandbyRecord | null; progress: StandbyProgress | null },
-  { nodes, sentinels }: Pick<Snapshot, "nodes" | "sentinels">,
+  { nodes, sentinels }: { nodes: { role: string | null }[]; sentinels: { master: object | null }[] },
 ): StandbyStatus | null {
   if (record !== null && record.phase !== "promoted")
     return { source: record.source, phase: record.phase, progress };

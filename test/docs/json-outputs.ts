@@ -15,6 +15,7 @@ import type {
   StatusJson,
 } from "../../src/cluster/status-json.ts";
 import type { SwitchoverScheduleJson } from "../../src/cluster/switchover-schedule.ts";
+import type { promoteOperation } from "../../src/features/standby/promote.ts";
 import type { Operation } from "../../src/engine/operation.ts";
 import type { adoptOperation } from "../../src/features/adopt/adopt.ts";
 import type { commitRotationOrRevocationOperation } from "../../src/features/adopt/revoke-access.ts";
@@ -204,6 +205,7 @@ export interface JsonOutputs {
         keyof ResultOf<typeof upgradePodsOperation>
       >;
     };
+    promote: { main: ResultOf<typeof promoteOperation>; Plan: PlanOf<typeof promoteOperation> };
     adopt: { main: ResultOf<typeof adoptOperation>; Plan: PlanOf<typeof adoptOperation> };
     /** `preflight` is null or absent if no upgrade or migration starts. */
     "Preflight report": {

@@ -45,7 +45,7 @@ import {
 } from "./aof-status.ts";
 import { pollUntil } from "../../base/clock.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { getLocalHostIdSuffix, type RedisNode } from "../../config/topology.ts";
+import { getLocalHostIdSuffix, getMaxMemory, type RedisNode } from "../../config/topology.ts";
 import { formatTimestampedId } from "../backup/backup-manifest.ts";
 import { parseRdbCreationTime } from "../backup/verification/verify-rdb.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
@@ -336,6 +336,7 @@ export async function createAofChainFromBase(
       unobserved: [],
       segments: [],
       intervalMs: backup.archiveIntervalMs,
+      maxMemoryBytes: getMaxMemory(node) ?? undefined,
       ended: null,
     };
     const save = async (stored: ArchiveChain, end: number) => {

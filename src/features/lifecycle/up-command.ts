@@ -41,7 +41,7 @@ export interface UpVariant {
 export async function runUpCommand(
   invocation: Invocation,
   installSecrets?: () => Promise<void>,
-  selectVariant = async (_: Context): Promise<UpVariant> => ({ operation: upOperation }),
+  selectVariant: (ctx: Context) => Promise<UpVariant> = async () => ({ operation: upOperation }),
 ): Promise<number> {
   const { io, options } = invocation;
   const warn = (line: string) => io.log(line);

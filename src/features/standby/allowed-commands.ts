@@ -6,11 +6,11 @@ import { STANDBY_RECORD } from "../../state/standby-records.ts";
 
 /** The commands that need no master, and change neither the data nor the backup store. A new command is refused until it is listed. */
 export const STANDBY_COMMANDS: readonly string[] = [
-  ...["up", "down", "clean", "promote", "service install", "service uninstall", "certs show", "certs renew"],
-  ...["status", "health", "console", "doctor", "info", "top", "slowlog", "logs", "history", "support-bundle"],
-  ...["alerts", "acknowledge", "dismiss", "acl", "connect", "connect-info"],
-  ...["backup list", "backup show", "backup verify", "backup download", "test-restore"],
-];
+  ["up", "down", "clean", "promote", "service install", "service uninstall", "certs show", "certs renew"],
+  ["status", "health", "console", "doctor", "info", "top", "slowlog", "logs", "history", "support-bundle"],
+  ["alerts", "acknowledge", "dismiss", "acl", "connect", "connect-info"],
+  ["backup list", "backup show", "backup verify", "backup download", "test-restore"],
+].flat();
 
 /** Throws if the cluster is a standby, and the command makes no sense there. A damaged record is left to the command. */
 export function assertRunsOnStandby(command: string, { name, stateDir }: Topology): void {

@@ -7,6 +7,7 @@ import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openContext, withRunningAddresses } from "../../terminal/open-context.ts";
 import { withArchiveLock } from "../archive/archive-run.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
+import type { SegmentSource } from "./feed-session.ts";
 import { Feeder } from "./feeder.ts";
 import { openSourceStore, SourceArchive } from "./source-archive.ts";
 
@@ -27,13 +28,15 @@ export async function runFeedCommand({ io, options, args: [id = ""] }: Invocatio
       if (record?.phase !== "following" || node.kind !== "redis") return;
       const store = await openSourceStore(ctx);
       const archive = new SourceArchive(store, record.source, signal);
-      const source = {
+      // Each transfer reads the keys again, so that a corrected identity file takes effect.
+      const getSource = (dir: string): SegmentSource => ({
         store,
-        identities: readAgeIdentities(ctx.topology),
+        dir,
         action: `following ${record.source}`,
-      };
+        identities: readAgeIdentities(ctx.topology),
+      });
       await withPrivateTempDir(ctx.topology, "archive", (dir) =>
-        new Feeder(ctx, node, archive, { ...source, dir }).run(signal),
+        new Feeder(ctx, node, archive, () => getSource(dir)).run(signal),
       );
     });
   } finally {

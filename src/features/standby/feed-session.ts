@@ -36,7 +36,7 @@ export class FeedSession {
 
   constructor(
     private readonly socket: Socket,
-    private readonly source: SegmentSource,
+    private readonly getSource: () => SegmentSource,
     { chain, bytes }: ChainPosition,
   ) {
     [this.chainId, this.sentBytes, this.committedBytes] = [chain.id, bytes, bytes];
@@ -66,7 +66,10 @@ export class FeedSession {
    */
   async sendBase(chain: ArchiveChain, checkHeader: (header: Buffer) => void): Promise<void> {
     let held: Buffer | null = null;
-    for await (const chunk of readStoredFile({ ...this.source, signal: this.closed.signal }, chain.base)) {
+    for await (const chunk of readStoredFile(
+      { ...this.getSource(), signal: this.closed.signal },
+      chain.base,
+    )) {
       if (held === null) checkHeader(chunk);
       const id = held === null ? formatReplicationId(chain, FIRST_OFFSET) : "";
       await this.write(held ?? `+FULLRESYNC ${id} ${FIRST_OFFSET}\r\n$${chain.base.plainBytes}\r\n`);
@@ -83,14 +86,15 @@ export class FeedSession {
    */
   async sendSegments(index: IndexedChain, rules: CommandRules, beforeSegment: () => void): Promise<void> {
     const { segments, skippedBytes } = selectRemainingSegments(index.segments, this.sentBytes);
+    const source = this.getSource();
     const done = new AbortController();
     const signal = AbortSignal.any([this.closed.signal, done.signal]);
     const downloads = new Map<ChainSegment, { path: string; finished: Promise<void> }>();
     const download = (segment: ChainSegment): { path: string; finished: Promise<void> } =>
       downloads.getOrInsertComputed(segment, () => {
-        const path = join(this.source.dir, randomUUID());
+        const path = join(source.dir, randomUUID());
         const expected = { ...segment, plainBytes: segment.end - segment.start };
-        const finished = fetchStoredFile({ ...this.source, signal }, expected, { path });
+        const finished = fetchStoredFile({ ...source, signal }, expected, { path });
         finished.catch(() => {}); // The error is thrown when the segment's turn comes.
         return { path, finished };
       });

@@ -51,7 +51,7 @@ export class Feeder {
     private readonly ctx: Context,
     private readonly node: RedisNode,
     private readonly archive: SourceArchive,
-    private readonly source: SegmentSource,
+    private readonly source: () => SegmentSource,
   ) {
     this.sleep = new WakeableSleep(ctx.clock);
   }

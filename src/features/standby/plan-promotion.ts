@@ -35,7 +35,7 @@ export function describeLiveSource(
     const silentMs = Math.max(0, Math.round((now - archive.changedAt) / 1000) * 1000);
     return `is still archiving: its archive changed ${silentMs / 1000} s ago, and counts as stopped after ${formatDuration(limitMs)}`;
   }
-  if (archive.isFinal || heartbeat === null || heartbeat < archive.until + limitMs) return null;
+  if (heartbeat === null || heartbeat < archive.until + limitMs) return null;
   return now - heartbeat > 2 * HEARTBEAT_INTERVAL_MS
     ? null
     : `was still running at ${formatUtcTime(heartbeat)}, although its archive ends at ${formatUtcTime(archive.until)}`;

@@ -1,7 +1,7 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { describeCompleteness } from "../../cluster/checks/standby-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import { summarizeStandby } from "../../cluster/standby-summary.ts";
 import { withLease } from "../../engine/context.ts";
 import { nullIfDamaged } from "../../engine/damaged-records.ts";
 import { STANDBY_RECORD } from "../../state/standby-records.ts";
@@ -40,9 +40,9 @@ const upAfterPromotionOperation: typeof upOperation = {
   },
 };
 
-function renderStandbySummary({ cluster, standby, nodes }: Snapshot): string {
+function renderStandbySummary({ cluster, standby, nodes, observedAt }: Snapshot): string {
   return [
-    `${cluster} is a standby of ${standby?.source}; ${describeCompleteness(standby?.progress ?? null)}`,
+    `${cluster} is up${standby === undefined ? "" : ` as a ${summarizeStandby(standby, observedAt)}`}`,
     ...nodes.map(({ node, host, port }) => `  ${node}  ${host}:${port} (read-only)`),
     formatAdvice(advise`If the source is lost, run ${vedette`promote`}`),
     "",

@@ -1,0 +1,147 @@
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { expect, it } from "vitest";
+import type { ArchiveChain } from "../../../src/features/archive/archive-chain.ts";
+import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
+import { runVedetteAsync } from "../../support/cli.ts";
+import type { LiveCluster } from "../../support/live-cluster.ts";
+import {
+  callMaster,
+  editConfig,
+  runAt,
+  SourceSite,
+  waitForProgress,
+  waitForSameData,
+} from "../../support/two-sites.ts";
+
+/** Adds a segment to the chain of a source that has stopped. Returns the path of its file. */
+async function appendSegment(site: SourceSite, commands: string[][], change = (bytes: Buffer) => bytes) {
+  const chain = (await site.listChains()).at(-1) as ArchiveChain;
+  const bytes = Buffer.concat(commands.map(encodeRespCommand));
+  const file = `${chain.id}.${900 + chain.segments.length}.aof`;
+  const { aof, end: start } = chain.segments.at(-1) ?? { aof: "", end: 0 };
+  const sha256 = createHash("sha256").update(bytes).digest("hex");
+  const times = { firstTime: null, lastTime: null, startsWithTime: false };
+  const segment = { file, aof, start, end: start + bytes.length, bytes: bytes.length, sha256, ...times };
+  writeFileSync(join(site.store, file), change(bytes));
+  const manifest = join(site.store, `${chain.id}.json`);
+  writeFileSync(`${manifest}.new`, JSON.stringify({ ...chain, segments: [...chain.segments, segment] }));
+  renameSync(`${manifest}.new`, manifest);
+  return { path: join(site.store, file), bytes };
+}
+
+const waitForProblem = (standby: LiveCluster, kind: string) =>
+  waitForProgress(standby, `the problem ${kind}`, ({ problem }) => problem?.kind === kind);
+const waitUntilCaughtUp = (standby: LiveCluster, after: number) =>
+  waitForProgress(standby, "the standby to continue", ({ at, isCaughtUp }) => at > after && isCaughtUp);
+
+it("stops at its last complete transaction before a damaged segment, a missing one or a command that is no write", async () => {
+  const site = await SourceSite.start({ yaml: "security: { auth: acl }" });
+  const standby = await site.startStandby({ yaml: "security: { auth: acl }" });
+  await callMaster(site.cluster, "SET", "n", "0");
+  await waitForSameData(site.cluster, standby);
+  await runAt(site.cluster, "down");
+  const read = async () =>
+    standby.call((await waitForProgress(standby, "a report", () => true)).fedNode ?? "", "GET", "n");
+
+  await appendSegment(site, [["INCR", "n"], ["MULTI"], ["INCR", "n"]]);
+  const flipByte = (bytes: Buffer) => Buffer.from(bytes.toString().replace("10", "99"));
+  const damaged = await appendSegment(site, [["INCRBY", "n", "10"], ["EXEC"]], flipByte);
+  await waitForProblem(standby, "damage");
+  expect(await read()).toBe("1");
+  const status = await runVedetteAsync(standby.dir, "status");
+  expect([status.code, status.out]).toEqual([1, expect.stringContaining("STANDBY_STOPPED")]);
+  const refused = await runVedetteAsync(standby.dir, "promote", "--yes");
+  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("does not match the checksum")]);
+
+  renameSync(damaged.path, `${damaged.path}.away`);
+  await waitForProgress(
+    standby,
+    "the gap",
+    ({ problem }) => problem?.message.endsWith("is missing") === true,
+  );
+  writeFileSync(damaged.path, damaged.bytes);
+  await waitUntilCaughtUp(standby, Date.now());
+  expect(await read()).toBe("12");
+
+  await appendSegment(site, [
+    ["INCR", "n"],
+    ["MULTI"],
+    ["INCR", "n"],
+    ["CONFIG", "SET", "maxmemory", "1"],
+    ["EXEC"],
+  ]);
+  const { fedNode } = await waitForProblem(standby, "command");
+  expect(await standby.call(fedNode ?? "", "CONFIG", "GET", "maxmemory")).toEqual(["maxmemory", "268435456"]);
+
+  // The feeder's port has the decrypted data.
+  const { replicaOf, port } = (await standby.observe()).nodes.find(({ node }) => node === fedNode)!;
+  const intruder = connect(replicaOf!.port, replicaOf!.host);
+  intruder.end(
+    Buffer.concat(
+      [
+        ["REPLCONF", "listening-port", String(port)],
+        ["PSYNC", "?", "-1"],
+      ].map(encodeRespCommand),
+    ),
+  );
+  expect(await text(intruder)).toMatch(/^-NOAUTH [^\n]*\n$/);
+
+  await runAt(standby, "promote", "--yes", "--force");
+  expect(await callMaster(standby, "GET", "n")).toBe("13");
+}, 240_000);
+
+it("loads nothing with a wrong key or too little memory, and continues once the settings are right", async () => {
+  const identity = await generateIdentity();
+  const site = await SourceSite.start({ backup: `, recipients: [${await identityToRecipient(identity)}]` });
+  await callMaster(site.cluster, "DEBUG", "POPULATE", "30", "key", "1000000");
+  await runAt(site.cluster, "restart", "--all-at-once", "--yes");
+  await callMaster(
+    site.cluster,
+    "EVAL",
+    "for i = 1, 30 do redis.call('SETRANGE', 'k' .. i, 1000000, 'x') end",
+    "0",
+  );
+  await runAt(site.cluster, "backup", "archive");
+  await callMaster(site.cluster, "SET", "last", "1");
+  await runAt(site.cluster, "backup", "archive");
+  const standby = await site.createStandby({
+    backup: ", identityFile: key.txt",
+    config: ", maxmemory: 20mb, maxmemory-policy: allkeys-lru",
+  });
+  writeFileSync(join(standby.dir, "key.txt"), `${await generateIdentity()}\n`, { mode: 0o600 });
+  const wrongKey = await runVedetteAsync(standby.dir, "up");
+  expect([wrongKey.code, wrongKey.err]).toEqual([1, expect.stringContaining("backup.identityFile")]);
+
+  writeFileSync(join(standby.dir, "key.txt"), `${identity}\n`);
+  const tooSmall = await runVedetteAsync(standby.dir, "up");
+  expect([tooSmall.code, tooSmall.err]).toEqual([
+    1,
+    expect.stringContaining("the standby's maxmemory is 20"),
+  ]);
+  expect((await runVedetteAsync(standby.dir, "promote", "--yes", "--force")).code).toBe(1);
+
+  editConfig(standby, (yaml) => yaml.replace("20mb", "256mb"));
+  await runAt(standby, "up");
+  await waitForSameData(site.cluster, standby);
+}, 240_000);
+
+it("refuses an unknown source, and a file that no longer has its standby section", async () => {
+  const site = await SourceSite.start();
+  const standby = await site.createStandby();
+  const original = readFileSync(join(standby.dir, "vedette.yaml"), "utf8");
+  editConfig(standby, (yaml) => yaml.replace(/of: \w+/, "of: typo"));
+  const unknown = await runVedetteAsync(standby.dir, "up");
+  expect([unknown.code, unknown.err]).toEqual([2, expect.stringContaining(site.cluster.topology.name)]);
+  expect(existsSync(join(standby.topology.stateDir, "standby.json"))).toBe(false);
+
+  editConfig(standby, () => original);
+  await runAt(standby, "up");
+  editConfig(standby, (yaml) => yaml.replace(/^standby:.*$/m, ""));
+  const removed = await runVedetteAsync(standby.dir, "up");
+  expect([removed.code, removed.err]).toEqual([1, expect.stringContaining("has no standby section")]);
+}, 120_000);

@@ -1,0 +1,154 @@
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { expect, it } from "vitest";
+import type { PromotionResult } from "../../../src/features/standby/promote.ts";
+import { STANDBY_RECORD } from "../../../src/state/standby-records.ts";
+import { removeTree } from "../../../src/state/state-files.ts";
+import { runVedetteAsync, spawnVedette } from "../../support/cli.ts";
+import { LiveCluster } from "../../support/live-cluster.ts";
+import {
+  callMaster,
+  connectMaster,
+  editConfig,
+  readDigest,
+  runAt,
+  SourceSite,
+  waitForProgress,
+  waitForSameData,
+} from "../../support/two-sites.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
+
+const promote = async (standby: LiveCluster, ...flags: string[]): Promise<PromotionResult> =>
+  JSON.parse(await runAt(standby, "promote", "--yes", "--json", ...flags));
+
+/** Stops a site as a power cut does. */
+async function loseSite(site: LiveCluster): Promise<void> {
+  await site.runtime.supervisor.kill();
+  await site.killAll();
+}
+
+/** Increments a key until a write fails, and returns the last acknowledged value. */
+async function countUntilStopped(cluster: LiveCluster): Promise<{ last: Promise<number> }> {
+  const redis = await connectMaster(cluster);
+  const count = async () => {
+    for (let last = 0; ;) {
+      const value = await redis.call("INCR", "n").catch(() => null);
+      if (value === null) return last;
+      last = Number(value);
+    }
+  };
+  return { last: count() };
+}
+
+it("loses no write in a planned move and the move back, and keeps the old site's data as a safety copy", async () => {
+  const site = await SourceSite.start();
+  const [first, second] = [site.cluster, await site.startStandby({ yaml: "durability: fenced" })];
+  const refused = await runVedetteAsync(second.dir, "promote", "--yes");
+  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("is still archiving")]);
+
+  const outbound = await countUntilStopped(first);
+  await runAt(first, "down");
+  const { master } = await promote(second);
+  expect(await second.call(master, "GET", "n")).toBe(String(await outbound.last));
+  expect((await second.observe()).nodes.find(({ node }) => node === master)?.fullResyncs).toBe(2);
+
+  await runAt(second, "up");
+  await runAt(second, "down");
+  await runAt(second, "up");
+  await runAt(second, "backup", "archive");
+  await runAt(second, "health", "--wait", "30s");
+  editConfig(first, (yaml) => `${yaml}\nstandby: { of: ${second.topology.name} }\n`);
+  const unconfirmed = await runVedetteAsync(first.dir, "up");
+  expect([unconfirmed.code, unconfirmed.err]).toEqual([2, expect.stringContaining("--yes")]);
+  await runAt(first, "up", "--yes");
+  const copies = async () => JSON.parse(await runAt(first, "backup", "list", "--json")).safetyCopies;
+  await waitFor("a safety copy on each node", async () => (await copies()).length === 3, {
+    timeoutMs: 30_000,
+  });
+
+  const inbound = await countUntilStopped(second);
+  await runAt(second, "down");
+  await promote(first);
+  expect(await callMaster(first, "GET", "n")).toBe(String(await inbound.last));
+  await runAt(first, "health", "--wait", "30s");
+}, 300_000);
+
+it("promotes an encrypted standby with TLS and the source's credentials after its loss, and then fails over", async () => {
+  const identity = await generateIdentity();
+  const backup = `, recipients: [${await identityToRecipient(identity)}]`;
+  const yaml = "security: { auth: acl, tls: on }";
+  const site = await SourceSite.start({ backup, yaml });
+  const source = site.cluster;
+  await runAt(source, "backup");
+  const created = await site.createStandby({ backup: `${backup}, identityFile: key.txt`, yaml });
+  await removeTree(created.topology.stateDir);
+  writeFileSync(join(created.dir, "key.txt"), `${identity}\n`, { mode: 0o600 });
+  await runAt(created, "up", "--credentials-from", source.topology.name);
+  const standby = LiveCluster.open(created.dir);
+  expect(standby.ctx.secrets.passwords).toEqual(source.ctx.secrets.passwords);
+
+  const writtenAt = Date.now();
+  await callMaster(source, "SET", "order", "1");
+  await waitForSameData(source, standby);
+  await loseSite(source);
+  await waitFor(
+    "the source to count as stopped",
+    async () => (await runVedetteAsync(standby.dir, "status")).out.includes("SOURCE_NOT_ARCHIVING"),
+    { timeoutMs: 60_000, intervalMs: 1_000 },
+  );
+  const { master, lastWriteAt } = await promote(standby);
+  expect(Math.abs(Date.parse(lastWriteAt ?? "") - writtenAt)).toBeLessThan(2_000);
+  await standby.call(master, "SET", "order", "2");
+  await standby.call(master, "WAIT", "2", "5000");
+  await standby.kill(master);
+  await standby.waitForNewMaster(master);
+  await standby.waitForConvergence();
+  expect(await callMaster(standby, "GET", "order")).toBe("2");
+  standby.disconnect();
+}, 300_000);
+
+it.each(["detaching", "starting", "promoted"])(
+  "completes a promotion that was killed in the phase %s, together with all processes",
+  async (phase) => {
+    const site = await SourceSite.start();
+    await callMaster(site.cluster, "MSET", "a", "1", "b", "2");
+    const standby = await site.startStandby();
+    await waitForSameData(site.cluster, standby);
+    const expected = await readDigest(site.cluster, await site.cluster.getMaster());
+    await runAt(site.cluster, "down");
+
+    const command = spawnVedette(standby.dir, "promote", "--yes");
+    const hasReachedPhase = async () => {
+      const record = await standby.runtime.store.read(STANDBY_RECORD);
+      return record?.phase === phase && record.promotion !== undefined;
+    };
+    await waitFor(`the phase ${phase}`, hasReachedPhase, { timeoutMs: 60_000, intervalMs: 1 });
+    command.kill("SIGKILL");
+    await once(command, "exit");
+    await loseSite(standby);
+
+    await promote(standby);
+    await runAt(standby, "up");
+    for (const node of standby.listDataNodeIds()) expect(await readDigest(standby, node)).toBe(expected);
+    expect(await callMaster(standby, "SET", "c", "3")).toBe("OK");
+  },
+  180_000,
+);
+
+it("promotes with --force only, if the store is lost together with the source", async () => {
+  const site = await SourceSite.start();
+  const standby = await site.startStandby();
+  await callMaster(site.cluster, "SET", "a", "1");
+  await waitForSameData(site.cluster, standby);
+  await loseSite(site.cluster);
+  await removeTree(site.store);
+  const { completeUntil } = await waitForProgress(standby, "the problem", ({ problem }) => problem !== null);
+
+  const refused = await runVedetteAsync(standby.dir, "promote", "--yes");
+  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("it is unknown whether")]);
+  const result = await promote(standby, "--force");
+  expect(Date.parse(result.completeUntil ?? "")).toBe(completeUntil);
+  expect(await callMaster(standby, "GET", "a")).toBe("1");
+}, 180_000);
