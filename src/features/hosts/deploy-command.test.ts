@@ -33,9 +33,9 @@ afterAll(() => bucket.close().closeAllConnections());
 async function confirmDeployment(
   environment: string,
   options: CliOptions,
-  { isFirst = false, backup = "", port = (bucket.address() as AddressInfo).port } = {},
+  { isFirst = false, backup = "", more = "", port = (bucket.address() as AddressInfo).port } = {},
 ) {
-  const yaml = `backup: { s3: { url: s3://backups, endpoint: "http://127.0.0.1:${port}" }, ${backup} }`;
+  const yaml = `backup: { s3: { url: s3://backups, endpoint: "http://127.0.0.1:${port}" }, ${backup} }\n${more}`;
   const deployment = { ...createTestDeployment(yaml), environment };
   const { topology } = deployment;
   const facts = { ...createHostFacts(), contents: isFirst ? {} : { environment: "current" } };
@@ -105,6 +105,12 @@ it.each([
     isConfirmed: true,
     output: expect.not.stringContaining("test"),
   });
+});
+
+it("accepts a read-only key in the first deployment of a standby", async () => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", "reader");
+  const first = { isFirst: true, backup: "pointInTime: true", more: "standby: { of: shop }" };
+  expect((await confirmDeployment("other", { yes: true }, first)).isConfirmed).toBe(true);
 });
 
 it("deploys untested credentials with a warning only if they replace none", async () => {

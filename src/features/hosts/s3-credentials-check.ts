@@ -21,7 +21,7 @@ export interface S3CredentialsProblem {
  * Tests from this workstation the S3 credentials in `env`, if no host has them yet. Creates no object.
  *
  * They must list and write the bucket. Listing is enough for a cluster's first credentials if it recovers another
- * cluster or writes nothing by itself, as in a rehearsal.
+ * cluster or writes nothing by itself, as in a rehearsal or a standby.
  *
  * @returns null if the test passed or was not needed
  */
@@ -35,7 +35,8 @@ export async function findNewS3CredentialsProblem(
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
   if (s3 === null || !accessKeyId || !isNew) return null;
   const isReplacing = hosts.some(({ deployed }) => deployed?.backup.s3 != null);
-  const needsWrite = isReplacing || (!isRecovery && (schedule !== null || pointInTime));
+  const readsOnly = isRecovery || topology.standby !== null || (schedule === null && !pointInTime);
+  const needsWrite = isReplacing || !readsOnly;
   if (!secretAccessKey)
     return { reason: "AWS_SECRET_ACCESS_KEY is not set", isReplacing, needsWrite, isUntested: false };
   // The hosts get only these variables, so this workstation's AWS profile must not take part.
