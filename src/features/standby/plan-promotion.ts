@@ -7,6 +7,7 @@ import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import {
   getSilenceLimitMs,
   isStillArchiving,
+  PARKED_ADDRESS,
   type SourceArchiveEnd,
   type StandbyPosition,
   type StandbyProgress,
@@ -136,6 +137,10 @@ export function planPromotion(
   const nodes = listAllNodes(topology)
     .map(({ id }) => id)
     .filter(isIncluded);
+  // A node that has started with its marker since the detaching is parked. Only a safe start may give it its role again.
+  const resumed = record.phase === "starting" ? snapshot.nodes.filter((each) => isIncluded(each.node)) : [];
+  const parked = resumed.filter(({ replicaOf }) => replicaOf?.port === PARKED_ADDRESS.port);
+  const started = [...sentinels, ...resumed.map((each) => each.node)];
   return [
     ...(record.phase === "detaching" ? detaching : []),
     ...unassigned.flatMap((id): Step[] => [
@@ -143,8 +148,9 @@ export function planPromotion(
       { do: "set-initial-master", node: id, initialMaster: { master: { host, port }, epoch } },
     ]),
     { do: "mark-standby", nodes, marker: { state: "promoted", of: record.of } },
+    ...parked.map((each) => createStopStep(each.node)),
     { do: "set-desired-state", nodes, up: true },
-    ...sentinels.map((id): Step => ({ do: "start", node: id, force: false })),
+    ...started.map((id): Step => ({ do: "start", node: id, force: false })),
     { do: "await", condition: "sentinels-reachable", stallTimeoutMs: 15_000 },
     { do: "record-standby", record: { ...record, phase: "promoted" } },
     { do: "start-supervisor" },

@@ -70,7 +70,7 @@ export const promoteOperation: Operation<PromotionRequest, { source: string }, P
       if (stored.phase === "promoted" && stored.promotion !== undefined)
         return toResult(stored.source, stored.promotion);
       await assertHostsAvailable(ctx, `promoting ${ctx.topology.name}`);
-      await startMissingProcesses(ctx, lease);
+      if (stored.phase !== "starting") await startMissingProcesses(ctx, lease);
       if (stored.phase === "following") await applyRestOfArchive(ctx, lease, stored, request);
       const record = await stopFeeder(ctx, stored, request, signal);
       const [snapshot, onDisk] = await Promise.all([observeCluster(ctx), ctx.runtime.nodeRecords.read()]);

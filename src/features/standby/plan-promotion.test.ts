@@ -1,0 +1,96 @@
+import { describe, expect, it } from "vitest";
+import { buildStandbyCluster, FIXTURE_NOW, PARKED_STATUS } from "../../../test/support/cluster-builder.ts";
+import type { RedisStatus } from "../../cluster/snapshot.ts";
+import type { SentinelOnDiskState } from "../../runtimes/interface/node-records.ts";
+import { describeLiveSource, planPromotion, selectPromotedNode } from "./plan-promotion.ts";
+
+describe("whether the source still runs", () => {
+  const check = (silentMs: number, { isFinal = false, heartbeat = null as number | null } = {}) => {
+    const until = FIXTURE_NOW - silentMs;
+    const archive = { mark: "1", until, changedAt: until, intervalMs: 10_000, isFinal };
+    return describeLiveSource(archive, heartbeat, FIXTURE_NOW);
+  };
+
+  it("waits for three silent intervals, unless down has ended the archive", () => {
+    expect(check(30_000)).toContain("is still archiving");
+    expect([check(30_001), check(0, { isFinal: true })]).toEqual([null, null]);
+  });
+
+  it("counts a source whose archive fails as running while its heartbeat continues", () => {
+    expect(check(600_000, { heartbeat: FIXTURE_NOW - 1_000 })).toContain("was still running");
+    expect(check(600_000, { heartbeat: FIXTURE_NOW - 590_000 })).toBeNull();
+  });
+});
+
+describe("selecting the node to promote", () => {
+  const at = (replId: string, completeUntil: number) => ({
+    replId,
+    offset: 1,
+    completeUntil,
+    lastWriteAt: 1,
+  });
+  const select = (positions: Record<string, ReturnType<typeof at>>, follower: Partial<RedisStatus>) => {
+    const { topology, snapshot } = buildStandbyCluster({ positions }, follower);
+    const nodes = snapshot.nodes.with(0, { ...snapshot.nodes[0]!, replId: "new", keys: { 0: 5 } });
+    return selectPromotedNode(topology, { ...snapshot, nodes });
+  };
+
+  it("takes a parked node that is ahead of the reloaded one", () => {
+    const positions = { "redis-1": at("new", 100), "redis-2": at("old", 200) };
+    expect(select(positions, { replId: "old" })).toEqual({
+      node: "redis-2",
+      completeUntil: 200,
+      lastWriteAt: 1,
+    });
+  });
+
+  it.each([{ replId: "restarted" }, { replId: "old", rejectedCommands: 1 }])(
+    "does not trust the reported position of a node with %j",
+    (follower) => {
+      expect(select({ "redis-1": at("new", 100), "redis-2": at("old", 200) }, follower).node).toBe("redis-1");
+    },
+  );
+
+  it("takes the node with the most keys, and reports no time, if no position is known", () => {
+    expect(select({}, { keys: { 0: 6 } })).toEqual({
+      node: "redis-2",
+      completeUntil: null,
+      lastWriteAt: null,
+    });
+  });
+});
+
+describe("the steps of a promotion", () => {
+  const plan = (phase: "detaching" | "starting", follower = {}, sentinels: SentinelOnDiskState[] = []) => {
+    const { topology, snapshot } = buildStandbyCluster({}, follower);
+    const promotion = { node: "redis-1", epoch: 3, completeUntil: null, lastWriteAt: null };
+    const onDisk = { redis: [], sentinels, positions: null };
+    const steps = planPromotion(topology, { of: "a", source: "a", phase, promotion }, { snapshot, onDisk });
+    return steps.map((step) => ("node" in step ? `${step.do} ${step.node}` : step.do));
+  };
+
+  it("records the node first, and removes the markers only once it is the master", () => {
+    const steps = plan("detaching");
+    expect(steps.slice(0, 2)).toEqual(["record-standby", "detach-standby redis-1"]);
+    expect(steps.indexOf("mark-standby")).toBeLessThan(steps.indexOf("start redis-sentinel-1"));
+  });
+
+  it("neither detaches again nor resets a Sentinel that may have decided on a failover", () => {
+    const steps = plan("starting", {}, [
+      { node: "redis-sentinel-1", hasConfig: true, master: null, epoch: 4 },
+    ]);
+    expect(steps.filter((step) => /^(detach|set-initial)/.test(step))).toEqual([
+      "set-initial-master redis-sentinel-2",
+      "set-initial-master redis-sentinel-3",
+    ]);
+  });
+
+  it("restarts a node that has been parked since the detaching, after its marker is gone", () => {
+    const steps = plan("starting", PARKED_STATUS);
+    expect(steps.filter((step) => /^mark|redis-2$/.test(step))).toEqual([
+      "mark-standby",
+      "stop redis-2",
+      "start redis-2",
+    ]);
+  });
+});
