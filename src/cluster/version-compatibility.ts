@@ -35,7 +35,7 @@ export const RDB_VERSIONS = new Map<string | null, { through: string; rdb: numbe
  * Redis and Valkey forked at this RDB version. Each rejects the other's later RDB versions, regardless of
  * their number.
  */
-const LAST_SHARED_RDB_VERSION = 11;
+export const LAST_SHARED_RDB_VERSION = 11;
 
 /** Returns the RDB version that a release writes, or null for a release that is not in the table. */
 export function getRdbVersion({ product, version }: Release): number | null {

@@ -336,7 +336,7 @@ export async function createAofChainFromBase(
       unobserved: [],
       segments: [],
       intervalMs: backup.archiveIntervalMs,
-      maxMemoryBytes: getMaxMemory(node) ?? undefined,
+      maxMemoryBytes: getMaxMemory(node),
       ended: null,
     };
     const save = async (stored: ArchiveChain, end: number) => {

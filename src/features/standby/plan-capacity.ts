@@ -1,11 +1,13 @@
 // Whether a standby's node can load and hold its source's data.
 import { formatBytes } from "../../base/units.ts";
-import { formatRelease, getRdbVersion, type Release } from "../../cluster/version-compatibility.ts";
+import {
+  formatRelease,
+  getRdbVersion,
+  LAST_SHARED_RDB_VERSION,
+  type Release,
+} from "../../cluster/version-compatibility.ts";
 import type { ArchiveChain } from "../archive/archive-chain.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
-
-/** Redis and Valkey load each other's files up to this RDB version. */
-const LAST_SHARED_RDB_VERSION = 11;
 
 /** Throws if a server cannot load the RDB file that starts with `header`. A release that is newer than Vedette's table passes. */
 export function assertCanLoadBase(header: Buffer, server: Release, chain: ArchiveChain): void {

@@ -21,13 +21,14 @@ function renderPromotion(
 ): string {
   const format = (time: string): string => formatUtcTime(Date.parse(time));
   return [
-    `${name} was promoted with ${master} as its master, and has its own archive.`,
+    `${name} was promoted with ${master} as its master.`,
     completeUntil === null
       ? `It is unknown which writes of ${source} it has, because no node knew its position in the archive.`
       : `It has every write that ${source} made before ${format(completeUntil)}.`,
     ...(lastWriteAt === null ? [] : [`The last of them was at ${format(lastWriteAt)}.`]),
     "Stop the old site, or keep it stopped: nothing prevents it from accepting writes, which this cluster would never get.",
     formatAdvice(advise`Give the applications the addresses from ${vedette`connect-info`}`),
+    formatAdvice(advise`Then run ${vedette`backup`}, which shows that the cluster can write its own archive`),
     "",
   ].join("\n");
 }

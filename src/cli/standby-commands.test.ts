@@ -1,0 +1,8 @@
+import { expect, it } from "vitest";
+import { STANDBY_COMMANDS } from "../features/standby/allowed-commands.ts";
+import { COMMANDS } from "./commands.ts";
+
+it("allows only commands that exist on a standby", () => {
+  const names = COMMANDS.map(({ usage }) => usage.replace(/ [<[].*/, ""));
+  expect(STANDBY_COMMANDS.filter((name) => !names.includes(name))).toEqual([]);
+});
