@@ -7,22 +7,11 @@ import { parse, stringify } from "yaml";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { loadTopology } from "../../../src/config/load-topology.ts";
 import { readSecrets } from "../../../src/runtimes/control-plane/secrets/cluster-secrets.ts";
-import { parseMarkdownPage } from "../../markdown.ts";
-import { readRepoFile } from "../../repo-files.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
 import { createRunner, prepareLostCluster } from "../../support/lost-cluster.ts";
+import { readBlocks } from "../../support/recovery-guides.ts";
 import { digestStore } from "../../support/store-digest.ts";
-
-const GUIDES = ["backups", "recovery"].map((name) => readRepoFile(`docs/guides/${name}.md`)).join("\n");
-
-/** Returns the code blocks in one language between a heading of the guides and the next heading. */
-function readBlocks(heading: string, language: string): string[] {
-  const section = GUIDES.split(/^#+ /m).find((each) => each.startsWith(`${heading}\n`)) ?? "";
-  const blocks = parseMarkdownPage(section).code.filter((block) => block.language === language);
-  expect(blocks, heading).not.toEqual([]);
-  return blocks.map(({ text }) => text);
-}
 
 /** Runs the commands of a section, with the cluster name that its `backup list` has shown. Returns all output. */
 async function runSection(heading: string, dir: string, name = ""): Promise<string> {

@@ -1,13 +1,10 @@
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it } from "vitest";
 import type { PromotionResult } from "../../../src/features/standby/promote.ts";
 import { STANDBY_RECORD } from "../../../src/state/standby-records.ts";
 import { removeTree } from "../../../src/state/state-files.ts";
 import { runVedetteAsync, spawnVedette } from "../../support/cli.ts";
-import { LiveCluster } from "../../support/live-cluster.ts";
+import type { LiveCluster } from "../../support/live-cluster.ts";
 import {
   callMaster,
   connectMaster,
@@ -75,40 +72,6 @@ it("loses no write in a planned move and the move back, and keeps the old site's
   await runAt(first, "health", "--wait", "30s");
 }, 300_000);
 
-it("promotes an encrypted standby with TLS and the source's credentials after its loss, and then fails over", async () => {
-  const identity = await generateIdentity();
-  const backup = `, recipients: [${await identityToRecipient(identity)}]`;
-  const yaml = "security: { auth: acl, tls: on }";
-  const site = await SourceSite.start({ backup, yaml });
-  const source = site.cluster;
-  await runAt(source, "backup");
-  const created = await site.createStandby({ backup: `${backup}, identityFile: key.txt`, yaml });
-  await removeTree(created.topology.stateDir);
-  writeFileSync(join(created.dir, "key.txt"), `${identity}\n`, { mode: 0o600 });
-  await runAt(created, "up", "--credentials-from", source.topology.name);
-  const standby = LiveCluster.open(created.dir);
-  expect(standby.ctx.secrets.passwords).toEqual(source.ctx.secrets.passwords);
-
-  const writtenAt = Date.now();
-  await callMaster(source, "SET", "order", "1");
-  await waitForSameData(source, standby);
-  await loseSite(source);
-  await waitFor(
-    "the source to count as stopped",
-    async () => (await runVedetteAsync(standby.dir, "status")).out.includes("SOURCE_NOT_ARCHIVING"),
-    { timeoutMs: 60_000, intervalMs: 1_000 },
-  );
-  const { master, lastWriteAt } = await promote(standby);
-  expect(Math.abs(Date.parse(lastWriteAt ?? "") - writtenAt)).toBeLessThan(2_000);
-  await standby.call(master, "SET", "order", "2");
-  await standby.call(master, "WAIT", "2", "5000");
-  await standby.kill(master);
-  await standby.waitForNewMaster(master);
-  await standby.waitForConvergence();
-  expect(await callMaster(standby, "GET", "order")).toBe("2");
-  standby.disconnect();
-}, 300_000);
-
 it.each(["detaching", "starting", "promoted"])(
   "completes a promotion that was killed in the phase %s, together with all processes",
   async (phase) => {
@@ -136,6 +99,24 @@ it.each(["detaching", "starting", "promoted"])(
   },
   180_000,
 );
+
+it("completes a promotion whose master has restarted as a node of the standby before the Sentinels started", async () => {
+  const site = await SourceSite.start();
+  await callMaster(site.cluster, "SET", "a", "1");
+  const standby = await site.startStandby();
+  await runAt(site.cluster, "down");
+  await waitForProgress(standby, "the final archive", (each) => each.archive!.isFinal && each.isCaughtUp);
+  // After a restart in this phase, all nodes are parked.
+  await standby.runtime.store.update(STANDBY_RECORD, (record) => ({
+    ...record!,
+    phase: "starting" as const,
+    promotion: { node: "redis-master", epoch: 1, completeUntil: null, lastWriteAt: null },
+  }));
+  for (const node of standby.listDataNodeIds()) await standby.call(node, "REPLICAOF", "127.0.0.1", "0");
+
+  expect((await promote(standby)).master).toBe("redis-master");
+  expect(await callMaster(standby, "INCR", "a")).toBe(2);
+}, 180_000);
 
 it("promotes with --force only, if the store is lost together with the source", async () => {
   const site = await SourceSite.start();

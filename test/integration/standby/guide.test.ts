@@ -1,0 +1,79 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { expect, it } from "vitest";
+import { parse, stringify } from "yaml";
+import { removeTree } from "../../../src/state/state-files.ts";
+import { runVedetteAsync } from "../../support/cli.ts";
+import { LiveCluster } from "../../support/live-cluster.ts";
+import { readBlocks } from "../../support/recovery-guides.ts";
+import { callMaster, editConfig, runAt, SourceSite, waitForSameData } from "../../support/two-sites.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
+
+const SECTION = "Keep a standby at a second site";
+
+/** Returns the full name of a cluster, as `backup list` at the other site shows it. */
+async function findName(cluster: LiveCluster, otherSite: LiveCluster): Promise<string> {
+  const listing = await runAt(otherSite, "backup", "list");
+  return new RegExp(`\\((${cluster.topology.name}-\\w+), other cluster\\)`).exec(listing)![1]!;
+}
+
+/** Adds the guide's settings to a site's file. */
+function configureStandby(site: LiveCluster, source: string, identity: string): void {
+  const added = parse(readBlocks(SECTION, "yaml")[0]!.replace("shop-1a2b3c4d", source));
+  writeFileSync(join(site.dir, added.backup.identityFile), `${identity}\n`, { mode: 0o600 });
+  editConfig(site, (yaml) =>
+    stringify({ ...parse(yaml), ...added, backup: { ...parse(yaml).backup, ...added.backup } }),
+  );
+}
+
+async function runSection(heading: string, sites: { source: LiveCluster; standby: LiveCluster }, name = "") {
+  for (const line of readBlocks(heading, "sh").join("\n").trim().split("\n")) {
+    const [, ...args] = line.replace(/ +#.*/, "").replace("shop-1a2b3c4d", name).split(" ");
+    await runAt(line.includes("# at the source") ? sites.source : sites.standby, "--yes", ...args);
+  }
+}
+
+it("starts a standby, promotes it after a loss, and moves back with the commands of the guide", async () => {
+  const identity = await generateIdentity();
+  const options = {
+    backup: `, recipients: [${await identityToRecipient(identity)}]`,
+    yaml: "security: { auth: acl, tls: on }",
+  };
+  const site = await SourceSite.start(options);
+  const first = site.cluster;
+  await runAt(first, "backup");
+  const created = await site.createStandby(options);
+  await removeTree(created.topology.stateDir);
+  const name = await findName(first, created);
+  configureStandby(created, name, identity);
+  await runSection(SECTION, { source: first, standby: created }, name);
+  const second = LiveCluster.open(created.dir);
+  expect(second.ctx.secrets.passwords).toEqual(first.ctx.secrets.passwords);
+
+  const writtenAt = Date.now();
+  await callMaster(first, "SET", "order", "1");
+  await waitForSameData(first, second);
+  await first.runtime.supervisor.kill();
+  await first.killAll();
+  const isSilent = async () =>
+    (await runVedetteAsync(second.dir, "status")).out.includes("SOURCE_NOT_ARCHIVING");
+  await waitFor("the source to count as stopped", isSilent, { timeoutMs: 60_000, intervalMs: 1_000 });
+  await runSection("Promote the standby", { source: first, standby: second });
+  const { master, lastWriteAt } = JSON.parse(await runAt(second, "promote", "--json"));
+  expect(Math.abs(Date.parse(lastWriteAt) - writtenAt)).toBeLessThan(2_000);
+
+  await second.call(master, "SET", "order", "2");
+  await second.call(master, "WAIT", "2", "5000");
+  await second.kill(master);
+  await second.waitForNewMaster(master);
+  await second.waitForConvergence();
+
+  await runAt(second, "backup", "archive");
+  configureStandby(first, await findName(second, first), identity);
+  await runAt(first, "up", "--yes");
+  expect(await callMaster(second, "INCR", "order")).toBe(3);
+  await runSection("Move to the standby and back", { source: second, standby: first });
+  expect(await callMaster(first, "GET", "order")).toBe("3");
+  second.disconnect();
+}, 400_000);
