@@ -1,23 +1,18 @@
-import { spawn } from "node:child_process";
-import { mkdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { pollUntil } from "../src/base/clock.ts";
 import { DAY_MS } from "../src/base/units.ts";
 import { getLastArchivedCommandTime } from "../src/features/archive/archive-chain.ts";
 import { readAofChainManifest } from "../src/features/archive/chain-store.ts";
 import { openS3Store } from "../src/features/backup/store/open-store.ts";
-import { findOnPath } from "../src/runtimes/control-plane/processes/binaries.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../src/state/state-records.ts";
-import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
 import { S3Proxy } from "../test/support/s3-proxy.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
+import { BUCKET, startMinio } from "./minio.ts";
 import { getProcessUsage } from "./process-usage.ts";
 import { PRODUCTION_YAML } from "./production-settings.ts";
 import { startWorkload, stopWorkload, type WorkloadSetup } from "./workload.ts";
 
-const BUCKET = "backups";
 const MINUTE_MS = 60_000;
 
 /**
@@ -25,12 +20,8 @@ const MINUTE_MS = 60_000;
  * of all hosts would cost, and what the runs cost. The baseline for the CPU time is one `vedette backup archive` per minute.
  */
 export async function benchArchive(bench: BenchContext): Promise<Measurement[]> {
-  const minio = findOnPath("minio", process.env);
-  if (minio === null) {
-    bench.reportFailure("the archive benchmark needs minio on the PATH");
-    return [];
-  }
-  const endpoint = await startMinio(bench, minio);
+  const endpoint = await startMinio(bench);
+  if (endpoint === null) return [];
   const proxy = await S3Proxy.open(endpoint);
   bench.cleanup.defer(async () => proxy.close());
   const s3 = `{ url: "s3://${BUCKET}/shop", endpoint: "${proxy.endpoint}" }`;
@@ -84,39 +75,6 @@ export async function benchArchive(bench: BenchContext): Promise<Measurement[]> 
     createMeasurement("archive", "index uploaded per day", "MB", [indexMb], most(50)),
     createMeasurement("archive", "CPU time per minute", "ms", [cpuMs], { baseline, ...most(2, "ratio") }),
   ];
-}
-
-/** Starts MinIO with one bucket, puts its credentials in the environment, and returns its endpoint. */
-async function startMinio({ cleanup }: BenchContext, minio: string): Promise<string> {
-  const dir = cleanup.createTempDir();
-  mkdirSync(join(dir, BUCKET));
-  const ports = await reservePorts(1, Date.now());
-  const [user, password] = ["benchmark", crypto.randomUUID()];
-  Object.assign(process.env, {
-    AWS_ACCESS_KEY_ID: user,
-    AWS_SECRET_ACCESS_KEY: password,
-    AWS_EC2_METADATA_DISABLED: "true",
-  });
-  const env = {
-    ...process.env,
-    MINIO_ROOT_USER: user,
-    MINIO_ROOT_PASSWORD: password,
-    MINIO_BROWSER: "off",
-    MINIO_UPDATE: "off",
-  };
-  const server = spawn(minio, ["server", "--quiet", "--address", `127.0.0.1:${ports.first}`, dir], {
-    env,
-    stdio: "ignore",
-  });
-  cleanup.defer(async () => (server.kill("SIGKILL"), ports.release()));
-  const endpoint = `http://127.0.0.1:${ports.first}`;
-  const isReady = () =>
-    fetch(`${endpoint}/minio/health/cluster`).then(
-      ({ ok }) => ok,
-      () => false,
-    );
-  await pollUntil(isReady, { timeoutMs: 30_000, intervalMs: 100 });
-  return endpoint;
 }
 
 /** Returns a function that reads the CPU time of the supervisor's archiver, in ms. */

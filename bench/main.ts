@@ -41,6 +41,7 @@ import { benchThroughput } from "./throughput.ts";
 import { benchTls } from "./tls.ts";
 import { benchUndo } from "./undo.ts";
 import { benchUpAndDown } from "./up.ts";
+import { benchStandby } from "./standby.ts";
 import { benchStall } from "./stall.ts";
 import { benchStaleMasterWrites } from "./stale-master-writes.ts";
 import { benchHostsIdle, benchIdle } from "./idle.ts";
@@ -79,6 +80,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   "key-census": benchKeyCensus,
   restore: benchRestore,
   undo: benchUndo,
+  standby: benchStandby,
   scale: benchScale,
   kubernetes: benchKubernetes,
   hosts: benchHosts,
@@ -207,7 +209,7 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
   log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
   log("       the benchmarks hosts-* also take [--data-mb N]... [--minutes N]");
   log(
-    "       the benchmarks workload, archive and undo also take [--data-mb N] [--minutes N] [--write-mb N] [--clients N]",
+    "       the benchmarks workload, archive, undo and standby also take [--data-mb N] [--minutes N] [--write-mb N] [--clients N]",
   );
   log("       the benchmark restore also takes [--data-mb N] [--write-mb N] [--clients N]");
   log("       npm run bench -- --chart RESULTS.json");
