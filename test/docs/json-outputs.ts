@@ -87,6 +87,7 @@ import type { importBackupsOperation } from "../../src/features/recovery/import-
 import type { BackupCatalogJson, BackupListJson } from "../../src/features/recovery/list-command.ts";
 import type { RestoreTestOutputJson } from "../../src/features/recovery/test-restore-command.ts";
 import type { TopJson } from "../../src/features/resource-usage/top-report.ts";
+import type { PromotionResult } from "../../src/features/standby/promote.ts";
 import type {
   commitRestoreOperation,
   rollBackRestoreOperation,
@@ -251,6 +252,7 @@ export interface JsonOutputs {
     "backup import NAME": { main: ResultOf<typeof importBackupsOperation> };
     "backup archive": { main: ArchiveRunJson };
     "backup writes": { main: WriteCountsJson; "With `--list`, one object per line": WriteLineJson };
+    promote: { main: PromotionResult };
     /** The exit code is 0 only if the result is `passed`. */
     "test-restore": { main: RestoreTestOutputJson };
     restore: {
