@@ -160,8 +160,9 @@ export class Feeder {
     const others = nodes.filter((node) => node !== fed);
     const next = await this.findNextPosition(fed.place, latest);
     const needsReload = next === null && this.transfer === null;
-    const mayReload = needsReload && this.archiveProblem === null && canReload(fed, others);
-    await this.pointOthers(nodes, fed, this.getState(mayReload, needsReload));
+    const hasWholeChain = fed.place !== null && this.isAtEnd(fed.place);
+    const mayReload = needsReload && this.archiveProblem === null && canReload(fed, others, hasWholeChain);
+    await this.pointOthers(nodes, fed, this.getState(mayReload, needsReload, hasWholeChain));
     const isParked = others.every(({ upstream }) => upstream === "parked");
     if (this.transfer === null && mayReload && isParked) this.reload(latest, fed);
     else if (this.transfer === null && !mayReload) await this.continueAt(next ?? fed.place, fed);
@@ -187,9 +188,10 @@ export class Feeder {
     return next && convertPosition(place, await this.archive.index(next));
   }
 
-  private getState(mayReload: boolean, needsReload: boolean): FeedingState {
+  private getState(mayReload: boolean, needsReload: boolean, hasWholeChain: boolean): FeedingState {
     if (mayReload || this.transfer?.isBase === true) return "reloading";
     if (this.isCaughtUp) return "caught-up";
+    if (needsReload && hasWholeChain) return "ended";
     return needsReload || this.failure !== null ? "stopped" : "applying";
   }
 

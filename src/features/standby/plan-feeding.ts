@@ -44,25 +44,28 @@ export function selectFedNode(topology: Topology, snapshot: Snapshot): NodeId | 
   return (candidates.find(isFed) ?? best[0])?.node ?? null;
 }
 
-/** Returns true if the fed node has nothing to lose, or another node has all of its data. */
-export function canReload(fed: StandbyNode, others: readonly StandbyNode[]): boolean {
+/**
+ * Returns true if the fed node has nothing to lose, or another node has all of its data.
+ *
+ * @param hasWholeChain true if the fed node is at the end of its chain. Until then, a node whose position a crash has erased
+ *   counts as ahead of it.
+ */
+export function canReload(fed: StandbyNode, others: readonly StandbyNode[], hasWholeChain: boolean): boolean {
   const { position } = fed;
   if (position === null && !fed.hasKeys) return true;
-  return others.some(
-    (node) =>
-      !node.isLoading &&
-      node.link !== "sync" &&
-      (position === null ? node.hasKeys || node.position !== null : hasAtLeast(node.position, position)),
-  );
+  const hasCopy = (node: StandbyNode): boolean =>
+    node.position === null
+      ? node.hasKeys && !hasWholeChain
+      : position === null || hasAtLeast(node.position, position);
+  return others.some((node) => !node.isLoading && node.link !== "sync" && hasCopy(node));
 }
 
-function hasAtLeast(one: StandbyPosition | null, other: StandbyPosition): boolean {
-  if (one === null) return false;
+function hasAtLeast(one: StandbyPosition, other: StandbyPosition): boolean {
   return one.replId === other.replId ? one.offset >= other.offset : one.completeUntil >= other.completeUntil;
 }
 
-/** What the feeder is doing with its node. It is `stopped` by a problem, or at the end of a chain that is not the latest. */
-export type FeedingState = "reloading" | "applying" | "stopped" | "caught-up";
+/** What the feeder is doing with its node. A problem has `stopped` it, or it has `ended` a chain that is not the latest. */
+export type FeedingState = "reloading" | "applying" | "stopped" | "ended" | "caught-up";
 
 /**
  * Returns where another node must replicate from. It keeps its data, parked, until the fed node has at least the same. It also
@@ -72,8 +75,10 @@ export function selectUpstream(node: StandbyNode, fed: StandbyNode, state: Feedi
   const { position } = fed;
   if (state === "reloading" || position === null) return "parked";
   if (node.upstream === fed.id) return fed.id;
-  const isBehind = node.position === null ? !node.hasKeys : hasAtLeast(position, node.position);
+  const isBehind =
+    node.position === null ? !node.hasKeys || state === "ended" : hasAtLeast(position, node.position);
   const isReady =
-    state === "caught-up" || (isBehind && (state === "stopped" || node.position?.replId === position.replId));
+    state === "caught-up" ||
+    (isBehind && (state !== "applying" || node.position?.replId === position.replId));
   return fed.link === "up" && isReady ? fed.id : "parked";
 }
