@@ -120,8 +120,14 @@ export function getPositionTimes(
   const lastWriteAt = second === null ? null : second * 1000;
   const end = getChainEnd(chain) ?? chain.from;
   const hasAll = isAtEnd && bytes === getCommandBytes(chain);
-  // A chain can start after its base, so `from` says nothing about a node that has only the base.
-  return { completeUntil: hasAll ? end : Math.min(end, lastWriteAt ?? chain.base.changedMs), lastWriteAt };
+  if (hasAll) return { completeUntil: end, lastWriteAt };
+  // A chain can start after its base, so `from` says nothing about a node that has only the base. That file has the data
+  // from when its rewrite began, and the time at which the rewrite ended.
+  const firstSecond = segments.find(({ firstTime }) => firstTime !== null)?.firstTime ?? Infinity;
+  const time = Math.min(end, lastWriteAt ?? Math.min(chain.base.changedMs, firstSecond * 1000));
+  // The timestamps of a replica are late while it is behind its master.
+  const delays = chain.delays.filter(({ from, until }) => from < time && time < (until ?? Infinity));
+  return { completeUntil: Math.min(time, ...delays.map(({ from }) => from)), lastWriteAt };
 }
 
 /** Returns the chain that continues `current` byte for byte on the way to `latest`, or null if only a reload leads there. */
