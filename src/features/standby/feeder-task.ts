@@ -10,6 +10,9 @@ import { selectFedNode } from "./plan-feeding.ts";
 /** How long a fed node may be unresponsive before another one is fed, in ms. A reload blocks it while it frees its data. */
 const UNRESPONSIVE_GRACE_MS = 30_000;
 
+/** How long the feeder may take to exit, in ms. If it hangs, as on the store of a lost site, its lock blocks a promotion. */
+const EXIT_TIMEOUT_MS = 10_000;
+
 /** A supervisor task that runs the feeder while the fed node is on this host. */
 export class FeederTask implements SupervisorTask {
   readonly name = "standby";
@@ -35,8 +38,11 @@ export class FeederTask implements SupervisorTask {
   }
 
   close(): void {
-    this.worker?.child.stdin?.end();
+    if (this.worker === null) return;
+    const { child } = this.worker;
     this.worker = null;
+    child.stdin?.end();
+    setTimeout(() => child.kill("SIGKILL"), EXIT_TIMEOUT_MS).unref();
   }
 
   private selectNode(snapshot: Snapshot): NodeId | null {
