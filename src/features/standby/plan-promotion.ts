@@ -117,7 +117,8 @@ export function planPromotion(
   const { host, port } = topology.redis.nodes.find(({ id }) => id === node) ?? topology.redis.nodes[0];
   const chosen = snapshot.nodes.find((each) => each.node === node);
   const others = snapshot.nodes.filter((each) => each !== chosen && isIncluded(each.node));
-  const replicas = others.filter(({ role }) => role === "replica");
+  // A node rejects REPLICAOF while it loads its data. The supervisor attaches it afterward.
+  const replicas = others.filter(({ role, state }) => role === "replica" && state === "up");
   const unsynced = replicas.filter(({ replId, link }) => replId !== chosen?.replId || link === "sync");
   const detaching: Step[] = [
     { do: "record-standby", record },
