@@ -7,7 +7,7 @@ import { WakeableSleep } from "../../engine/wakeable-sleep.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
 import { getCommandBytes, type ArchiveChain } from "../archive/archive-chain.ts";
 import { FeedSession, type SegmentSource } from "./feed-session.ts";
-import { assertCanLoadBase, assertFitsMemory, parseUsedMemory } from "./plan-capacity.ts";
+import { assertCanLoadBase, assertFitsMemory, parseHeaderNumber, parseUsedMemory } from "./plan-capacity.ts";
 import { canReload, selectUpstream, type FeedingState, type StandbyNode } from "./plan-feeding.ts";
 import {
   convertPosition,
@@ -42,6 +42,8 @@ export class Feeder {
   private request: SyncRequest | null = null;
   /** The last session. It stays after its connection has closed, because it knows where the chain's last transaction ends. */
   private session: FeedSession | null = null;
+  /** When the rewrite of each base file that this feeder has sent began (Unix ms), by chain. */
+  private readonly baseTimes = new Map<string, number>();
   private rules: CommandRules | null = null;
   private transfer: { isBase: boolean; done: Promise<void> } | null = null;
   private failure: { chainId: string; isBase: boolean; problem: StandbyProblem; retryAt: number } | null =
@@ -125,11 +127,11 @@ export class Feeder {
     if (isLoading || hasDiverged) return { ...reading, place: null, position: null };
     const place = locatePosition(this.archive.chains, reading);
     const index = place && (await this.archive.index(place.chain).catch(() => null));
-    if (place === null || index === null) {
-      const last = this.progress?.positions[id];
-      return { ...reading, place, position: last?.replId === replId && last.offset <= offset ? last : null };
-    }
-    const times = getPositionTimes(index, place.bytes, this.isAtEnd(place));
+    const reported = this.progress?.positions[id];
+    const last = reported?.replId === replId && reported.offset <= offset ? reported : null;
+    if (place === null || index === null) return { ...reading, place, position: last };
+    const baseTime = this.baseTimes.get(place.chain.id) ?? last?.completeUntil;
+    const times = getPositionTimes(index, place.bytes, this.isAtEnd(place), baseTime);
     return { ...reading, place, position: { replId, offset, ...times } };
   }
 
@@ -231,6 +233,7 @@ export class Feeder {
       await session.sendBase(chain, (header) => {
         assertCanLoadBase(header, server, chain);
         assertFitsMemory(parseUsedMemory(header), maxMemoryBytes, chain);
+        this.baseTimes.set(chain.id, parseHeaderNumber(header, "ctime") * 1000 || Infinity);
         this.failure = null;
         this.ctx.report(`${id} loads the archive chain ${chain.id}`);
       });

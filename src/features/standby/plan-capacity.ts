@@ -24,7 +24,12 @@ export function assertCanLoadBase(header: Buffer, server: Release, chain: Archiv
 
 /** Returns the memory that the server used when it wrote an RDB file (rdbSaveInfoAuxFields), or 0 if the header does not say. */
 export function parseUsedMemory(header: Buffer): number {
-  const name = "\x08used-mem";
+  return parseHeaderNumber(header, "used-mem");
+}
+
+/** Returns a numeric field of an RDB file's header, or 0 if there is none. */
+export function parseHeaderNumber(header: Buffer, field: "used-mem" | "ctime"): number {
+  const name = String.fromCharCode(field.length) + field;
   const at = header.subarray(0, 512).indexOf(name, 0, "latin1");
   const value = header.subarray(at + name.length);
   const [encoding = 0] = value;

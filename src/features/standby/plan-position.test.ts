@@ -88,6 +88,7 @@ it.each([
 it("dates a base file to the first write during its rewrite", () => {
   const chain = { ...CHAIN, base: { ...CHAIN.base, changedMs: 25_000 } };
   expect(getPositionTimes(index(chain), 0, false).completeUntil).toBe(20_000);
+  expect(getPositionTimes(index(chain), 0, false, 15_000).completeUntil).toBe(15_000);
 });
 
 it("dates a position within a delay of the archived replica to the start of that delay", () => {

@@ -108,11 +108,13 @@ export function findSegmentAfterGap(segments: readonly ChainSegment[]): ChainSeg
  * Returns the times of a position (Unix ms). Within a chain, they are those of the last whole segment.
  *
  * @param isAtEnd true if no complete transaction follows
+ * @param baseTime a time before which the base has all writes, if one is known. The first commands may have no timestamp.
  */
 export function getPositionTimes(
   { chain, segments }: IndexedChain,
   bytes: number,
   isAtEnd: boolean,
+  baseTime = Infinity,
 ): { completeUntil: number; lastWriteAt: number | null } {
   const remaining = isAtEnd ? 0 : selectRemainingSegments(segments, bytes).segments.length;
   const applied = segments.slice(0, segments.length - remaining);
@@ -124,7 +126,7 @@ export function getPositionTimes(
   // A chain can start after its base, so `from` says nothing about a node that has only the base. That file has the data
   // from when its rewrite began, and the time at which the rewrite ended.
   const firstSecond = segments.find(({ firstTime }) => firstTime !== null)?.firstTime ?? Infinity;
-  const time = Math.min(end, lastWriteAt ?? Math.min(chain.base.changedMs, firstSecond * 1000));
+  const time = Math.min(end, lastWriteAt ?? Math.min(chain.base.changedMs, firstSecond * 1000, baseTime));
   // The timestamps of a replica are late while it is behind its master.
   const delays = chain.delays.filter(({ from, until }) => from < time && time < (until ?? Infinity));
   return { completeUntil: Math.min(time, ...delays.map(({ from }) => from)), lastWriteAt };
