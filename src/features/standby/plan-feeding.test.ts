@@ -32,12 +32,16 @@ describe("a reload of the fed node", () => {
     ["is loading", { isLoading: true }, false],
     ["has an unknown position", { position: null }, false],
   ])("if the other node %s", (_, other, expected) => {
-    expect(canReload(FED, [createNode("other", other)])).toBe(expected);
+    expect(canReload(FED, [createNode("other", other)], true)).toBe(expected);
+  });
+
+  it("relies on a node with an unknown position if the fed node cannot finish its chain", () => {
+    expect(canReload(FED, [createNode("other", { position: null })], false)).toBe(true);
   });
 
   it("needs another node unless it is empty", () => {
-    expect(canReload({ ...FED, position: null }, [])).toBe(false);
-    expect(canReload({ ...FED, position: null, hasKeys: false }, [])).toBe(true);
+    expect(canReload({ ...FED, position: null }, [], false)).toBe(false);
+    expect(canReload({ ...FED, position: null, hasKeys: false }, [], false)).toBe(true);
   });
 });
 
@@ -51,6 +55,10 @@ describe("the other nodes", () => {
   it.each(["applying", "stopped"] as const)("keep their newer data while the fed node is %s", (state) => {
     expect(selectUpstream(createNode("other"), reloaded, state)).toBe("parked");
     expect(selectUpstream(createNode("other", { position: null }), reloaded, state)).toBe("parked");
+  });
+
+  it("copy a whole chain before the next reload, if a crash has erased their position", () => {
+    expect(selectUpstream(createNode("other", { position: null }), reloaded, "ended")).toBe("fed");
   });
 
   it("follow once the fed node has caught up, or at once if they need no full resync", () => {

@@ -85,6 +85,17 @@ it.each([
   },
 );
 
+it("dates a base file to the first write during its rewrite", () => {
+  const chain = { ...CHAIN, base: { ...CHAIN.base, changedMs: 25_000 } };
+  expect(getPositionTimes(index(chain), 0, false).completeUntil).toBe(20_000);
+  expect(getPositionTimes(index(chain), 0, false, 15_000).completeUntil).toBe(15_000);
+});
+
+it("dates a position within a delay of the archived replica to the start of that delay", () => {
+  const chain = { ...CHAIN, delays: [{ from: 12_000, until: 25_000 }] };
+  expect(getPositionTimes(index(chain), 100, false).completeUntil).toBe(12_000);
+});
+
 describe("continuing in the next chain", () => {
   const convert = (bytes: number, ...segments: ChainSegment[]) =>
     convertPosition({ chain: CHAIN, bytes }, index(createChain("next", segments)))?.bytes ?? null;
