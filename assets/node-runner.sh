@@ -39,6 +39,7 @@ secret_file=$node_dir/secret
 . "${0%/*}/lib/redis-cli.sh"
 . "${0%/*}/lib/sentinels.sh"
 . "${0%/*}/lib/file-evidence.sh"
+. "${0%/*}/lib/standby.sh"
 . "${0%/*}/lib/run-server.sh"
 . "${0%/*}/lib/fence-probes.sh"
 . "${0%/*}/lib/isolation-fence.sh"

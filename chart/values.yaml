@@ -174,6 +174,8 @@ sentinel:
 supervisor:
   # -- A Secret with environment variables, such as the credentials of the backup bucket.
   environmentSecret: ""
+  # -- A Secret whose key `identity` has the age private keys that decrypt backups. A standby of an encrypted archive needs it.
+  identitySecret: ""
   persistence:
     # -- Replaces the top-level `persistence.storageClass`.
     storageClass: ""

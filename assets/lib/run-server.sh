@@ -18,12 +18,14 @@ is_started() {
 }
 
 # check_ready [QUERY_FUNCTION]: succeeds if the node is a master, or a replica in sync that has rewritten its AOF after a start from the
-# RDB file. Sets `ready_info` to the server's reply.
+# RDB file. A standby's node needs only the source's data, because its link times out while the source is idle or lost.
+# Sets `ready_info` to the server's reply.
 check_ready() {
   ready_info=$("${1:-query_self}" INFO replication)
   case $ready_info in
     *role:master*) ;;
     *master_link_status:up*) [ ! -e "$rdb_start_file" ] || is_aof_complete ;;
+    *master_sync_in_progress:0*) is_fed_by_archive "${ready_info#*master_replid:}" ;;
     *) return 1 ;;
   esac
 }

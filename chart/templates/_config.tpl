@@ -23,6 +23,7 @@ The `vedette.yaml` that all pods read, and the values that are derived from it.
   "kubernetes.usersSecret" .auth.existingSecret
   "kubernetes.usersSecretKeys" .auth.existingSecretKeys
   "kubernetes.tlsSecret" .tls.existingSecret
+  "kubernetes.identitySecret" .supervisor.identitySecret
   "kubernetes.helmRelease" $.Release.Name
   "kubernetes.labels" .commonLabels
   "kubernetes.persistence" (ternary "on" "off" .persistence.enabled)
@@ -69,6 +70,11 @@ role labeler, whose checksums cover the whole file.
 {{- $settings := omit $file "backup" "kubernetes" "logs" "lostWrites" "monitoring" "production" "slo" "supervisor" }}
 {{- $pointInTime := dig "pointInTime" false ($file.backup | default dict) }}
 {{- list $settings $pointInTime | toJson | sha256sum }}
+{{- end }}
+
+{{/* The setting `standby.of`, or nothing. A promoted cluster can still have it. */}}
+{{- define "vedette.standbyOf" -}}
+{{- ((include "vedette.configFile" . | fromYaml).standby | default dict).of | default "" }}
 {{- end }}
 
 {{/* The `maxmemory` of a data node in bytes, or 0 if it is unlimited. */}}

@@ -127,6 +127,9 @@ that the pod's process starts from, and copies the shell scripts out of the Vede
     - { name: state, mountPath: /state }
     {{- if has .component (list "redis" "sentinel") }}
     - { name: data, mountPath: /data }
+    {{- if include "vedette.standbyOf" .root }}
+    - { name: records, mountPath: /records, readOnly: true }
+    {{- end }}
     {{- end }}
     {{- include "vedette.tlsMount" .root | nindent 4 }}
 {{- end }}

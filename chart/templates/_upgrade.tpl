@@ -164,6 +164,15 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 {{- end }}
 
+{{- /* These rules follow planStandbyDeployment in src/features/kubernetes/standby-deployment.ts. */}}
+{{- $source := include "vedette.standbyOf" . }}
+{{- $standby := lookup "v1" "ConfigMap" $namespace (printf "%s-state" $name) | dig "data" "standby.json" "{}" | fromJson }}
+{{- if and $source $podCount (ne $source ($standby.of | default "")) (ne $source (($deployed.standby | default dict).of | default "")) }}
+{{- $errors = append $errors "config.standby.of: a running cluster cannot become a standby or change its source. Run `helm uninstall`, then `helm install`; persistent volumes and passwords are kept" }}
+{{- else if and (not $source) $standby.of (ne $standby.phase "promoted") }}
+{{- $errors = append $errors (printf "config.standby.of: the cluster is a standby, and only `vedette promote` ends that. Set this value to %s" $standby.of) }}
+{{- end }}
+
 {{- toJson $errors }}
 {{- end }}
 

@@ -98,6 +98,14 @@ spec:
         # Only the init container mounts this volume, which holds a copy of all passwords.
         - name: state
           emptyDir: {}
+        {{- if include "vedette.standbyOf" $ }}
+        # A pod with a new volume learns of a promotion from the supervisor's records.
+        - name: records
+          configMap:
+            name: {{ include "vedette.fullname" $ }}-state
+            items: [{ key: standby.json, path: standby.json }]
+            optional: true
+        {{- end }}
         {{- if $.Values.metrics.enabled }}
         {{- include "vedette.exporterVolumes" $ | nindent 8 }}
         {{- end }}

@@ -93,6 +93,9 @@ spec:
             {{- if .Values.console.enabled }}
             - { name: console, mountPath: /run/vedette-console, readOnly: true }
             {{- end }}
+            {{- if $values.identitySecret }}
+            - { name: identity, mountPath: /run/vedette-identity, readOnly: true }
+            {{- end }}
             {{- with $values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -111,6 +114,13 @@ spec:
             defaultMode: 288 # 0440
             # Without the Secret, the console logs an error and does not start. The supervisor must start anyway.
             optional: true
+        {{- end }}
+        {{- with $values.identitySecret }}
+        - name: identity
+          secret:
+            secretName: {{ quote . }}
+            items: [{ key: identity, path: identity }]
+            defaultMode: 288 # 0440
         {{- end }}
         {{- if not .Values.persistence.enabled }}
         - name: state

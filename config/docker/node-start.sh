@@ -17,6 +17,7 @@
 #     lifted if, at least a second after the server is up, the Sentinels still report this node as master and no
 #     failover is in progress.
 #   - Otherwise it does not start the server. It writes the reason to WAIT_FILE and retries.
+# A node of a standby asks no Sentinel, and always starts as a replica (lib/standby.sh).
 #
 # The script never promotes a replica; only Sentinel does. It needs only a POSIX shell, awk and redis-cli, so it also
 # runs in images without Node.js.
@@ -125,7 +126,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=a4bd6f1b7795
+script_version=a23e759b8a3b
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -1787,6 +1788,7 @@ estimate_loss() {
 # a failure, the files stay held. Call read_label first.
 keep_safety_copy() {
   local copy_time
+  if is_fed_by_archive "$label_id"; then rm -rf "${held_dir:?}/$1"; return; fi # another node keeps that data through a reload
   # Even the empty AOF of a master shows `vedette lost-writes` that nothing was lost.
   [ "$1 $label_role" = 'aof master' ] || has_held_data "$1" || { rm -rf "${held_dir:?}/$1"; return; }
   copy_time=$(date +%s)
@@ -2025,10 +2027,12 @@ has_current_rdb() {
   done
 }
 
-# is_rdb_in_master_history: succeeds if the RDB file has the current or the previous replication ID of `reported_master`.
+# is_rdb_in_master_history: succeeds if the RDB file has the current or the previous replication ID of `reported_master`, or on a
+# standby, one of the feeder.
 is_rdb_in_master_history() {
   local rdb_header repl_id
   rdb_header=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 512)
+  if is_standby; then is_fed_by_archive "${rdb_header#*"repl-id("}"; return; fi
   # shellcheck disable=SC2086 # a host and a port
   for repl_id in $(query_server $reported_master INFO </dev/null | sed -n 's/^master_replid2\{0,1\}:\([0-9a-f]\{40\}\).*/\1/p'); do
     case $rdb_header in *"repl-id($repl_id"*) return 0 ;; esac # "(" is the length prefix, 40
@@ -2271,6 +2275,33 @@ finish_forced_start() {
     poll_count=$((poll_count + 1))
     if [ "$poll_count" -lt 50 ]; then sleep 0.1; else sleep 1; fi
   done
+}
+
+# --- assets/lib/standby.sh ---
+# The start of a standby's servers. No process may promote its nodes. See docs/decisions/standby.md.
+#
+# Reads: node_dir, CONF, MASTER_NAME
+# Sets:  the results of poll_sentinels that a start records
+
+# is_standby: succeeds if `vedette up` has marked the node, and no promotion has released it.
+is_standby() {
+  local standby_state
+  read -r standby_state _ 2>/dev/null <"$node_dir/standby" && [ "$standby_state" = following ]
+}
+
+# is_fed_by_archive REPLICATION_ID: succeeds on a standby if the feeder has issued that ID (replication-id.ts).
+is_fed_by_archive() { case $1 in ba5efeed*) is_standby ;; *) return 1 ;; esac; }
+
+# start_parked: starts a data node as a replica of port 0, on which nothing can listen. It keeps its data until the feeder
+# gives it a master. Returns only if the node must wait.
+start_parked() {
+  reported_master='127.0.0.1 0' epoch=0 sentinel_ids=''
+  start_as_replica "$reported_master" 'starts as a node of a standby, and waits for the supervisor to feed it'
+}
+
+# use_idle_config: makes CONF a copy that monitors no master. Fails if that cannot be written.
+use_idle_config() {
+  awk -v name="$MASTER_NAME" '!($1 == "sentinel" && $3 == name)' "$CONF" | replace_file "$CONF.idle" && CONF=$CONF.idle
 }
 
 # --- assets/lib/start-redis.sh ---
@@ -2579,7 +2610,10 @@ start_redis() {
   prefer_newer_rdb
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
-    if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
+    if is_standby; then
+      start_parked
+      continue
+    elif [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
       wait_with_reason "$ignored_rdb_reason"
       continue
     elif [ -e "$FORCE_FILE" ]; then
@@ -2643,7 +2677,10 @@ start_sentinel() {
   # shellcheck disable=SC2030,SC2031 # LC_ALL is meant for the subshell only
   { error=$(export LC_ALL=C && { rebuild_config && prepare_server_user; } 2>&1 >&3); } 3>&1
   case $? in
-    0) exec_server --sentinel ;;
+    0)
+      if ! is_standby || { use_idle_config && prepare_server_user; }; then exec_server --sentinel; fi
+      log_event fatal "cannot write $CONF.idle"
+      ;;
     # The rendered file names the initial master, which may have been replaced long ago.
     3) log_event fatal "$CONF does not name the master of $MASTER_NAME; run vedette up to regenerate it" ;;
     *) error=${error%%"$nl"*} && log_event fatal "cannot read or write $CONF${error:+: ${error##*: }}" ;;

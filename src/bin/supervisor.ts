@@ -71,6 +71,7 @@ import { MasterActivityTask } from "../features/resource-usage/activity/activity
 import { createCrowdedNodesTask } from "../features/resource-usage/activity/crowded-nodes-task.ts";
 import { createSlowCommandTask } from "../features/resource-usage/activity/slow-command-task.ts";
 import { FeederTask, unlessStandby } from "../features/standby/feeder-task.ts";
+import { createPodStandbyTask } from "../features/standby/pod-standby.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 import type { NodeObserver } from "../runtimes/interface/node-host.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
@@ -212,6 +213,7 @@ function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime
     createPasswordSecretTask(runtime.passwordSecrets, ctx.clock),
     createUserSecretTask(ctx),
     createMigrationTask(ctx),
+    createPodStandbyTask({ ...ctx, runtime }),
     createServiceAddressTask(ctx, runtime.pods),
   ];
 }

@@ -86,6 +86,12 @@ export const UP_ROUTES: CommandRouting = {
     load: async () => (await loadKubectlCommands()).runKubernetesUpCommand,
     ...NO_DEPLOYMENT_IN_POD,
   },
+  withOption: {
+    replaceData: {
+      hosts: refuseEverywhere({ reason: "applies only to Kubernetes", next: advise`run ${vedette`up`}` }),
+      kubernetes: IN_POD,
+    },
+  },
 };
 
 export const DOWN_ROUTES: CommandRouting = {

@@ -45,6 +45,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ],
       ["--identity <file>", "age identity that decrypts them (default: backup.identityFile)"],
       ["--store <location>", "directory or s3://bucket/folder that has them (default: the configured store)"],
+      ["--replace-data", "on Kubernetes, let a deployed standby replace its data with the source's"],
       OVERWRITE_REVISION_OPTION,
       DRY_RUN_OPTION,
       JSON_OPTION,

@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import {
   advise,
   joinAdvice,
+  setting,
   shell,
   toRemedy,
   toSuggestedAction,
@@ -77,6 +78,10 @@ function adaptToKubernetes(part: Exclude<RemedyPart, string>, topology: Topology
   const selector = formatLabelSelector(topology);
   if (part.type === "start-processes")
     return advise`${shell`kubectl describe pods -l ${selector}`} to see why a pod is not ready, or ${vedette`start NODE`} for a stopped node`;
+  if (part.type === "setting" && part.key === "backup.identityFile") {
+    const isHelm = topology.kubernetes.helmRelease !== null;
+    return advise`${isHelm ? chartValue("supervisor.identitySecret") : setting("kubernetes.identitySecret")} (a Secret with the key identity)`;
+  }
   if (part.type === "setting" && Object.hasOwn(HOST_ONLY_KEYS, part.key))
     return `${part.key} (not available on Kubernetes)`;
   if (part.type !== "command") return null;
@@ -128,7 +133,7 @@ const CHART_VALUES: Readonly<Record<string, (value?: string) => Remedy>> = {
 
 /** The keys that the chart value `config` accepts. The remaining keys do not apply to a Helm release. */
 const CONFIG_VALUE_KEYS =
-  /^(?:production|failover|durability|backup|profile|security\.(?:application|users)|supervisor|logs|lostWrites|slo|redis|sentinel)(?:\.|$)/;
+  /^(?:production|failover|durability|backup|standby|profile|security\.(?:application|users)|supervisor|logs|lostWrites|slo|redis|sentinel)(?:\.|$)/;
 
 function toChartValues({ key, value }: SettingPart): Remedy | null {
   if (Object.hasOwn(CHART_VALUES, key)) return CHART_VALUES[key]?.(value) ?? null;

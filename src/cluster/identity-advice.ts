@@ -6,8 +6,8 @@ import { REPLACED_VALUES_ID_PATTERN, SAFETY_COPY_ID_PATTERN } from "./safety-cop
 const PENDING_RESTORE_FLAGS: readonly CommandWord[] = ["--commit", "--rollback", "--resume"];
 
 /** Returns true if the cluster encrypts its backups, and cannot decrypt them by itself. */
-export function lacksPrivateKey({ backup }: Topology): boolean {
-  return backup.recipients.length > 0 && backup.identityFile === null;
+export function lacksPrivateKey({ backup, kubernetes }: Topology): boolean {
+  return backup.recipients.length > 0 && backup.identityFile === null && kubernetes.identitySecret === null;
 }
 
 /** Adds `--identity FILE` to a command that reads encrypted backups or the archive, if the cluster has no private key. */

@@ -17,6 +17,8 @@ export function computeRoleLabels(snapshot: Snapshot, current: RoleLabels): Role
     if (node === master) return "master";
     const status = snapshot.nodes.find((each) => each.node === node);
     if (status === undefined || isStopped(status)) return null;
+    // The links of an idle standby time out. Its pods are ready only while they have the source's data.
+    if (status.role === "replica" && snapshot.standby !== undefined) return "replica";
     if (status.role !== null) return status.role === "replica" && status.link === "up" ? "replica" : null;
     return label === "replica" && !isDownForSentinels(snapshot, status) ? "replica" : null;
   };

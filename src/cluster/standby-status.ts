@@ -11,6 +11,7 @@ export const STANDBY_PROBLEM_KINDS = [
   "version",
   "command",
   "nodes",
+  "data",
   "other",
 ] as const;
 export type StandbyProblemKind = (typeof STANDBY_PROBLEM_KINDS)[number];
@@ -116,7 +117,9 @@ export function toStandbyStatus(
     return { source: record.source, phase: record.phase, progress };
   if (standby === null || standby.of === record?.of) return null;
   const isOrdinary = nodes.some(({ role }) => role === "master") || sentinels.some(({ master }) => master);
-  return isOrdinary ? null : { source: standby.of, phase: "unconfirmed", progress: null };
+  return isOrdinary
+    ? null
+    : { source: standby.of, phase: "unconfirmed", progress: progress?.archive === null ? progress : null };
 }
 
 /** Returns how long an archive must stay unchanged before its source counts as stopped, in ms. A run can be late by a few seconds. */

@@ -83,6 +83,7 @@ export const FLAGS = [
   "--read-replicas",
   "--reboot",
   "--recipient <key>",
+  "--replace-data",
   "--replicas <addresses>",
   "--report <file>",
   "--requests <count>",

@@ -259,6 +259,7 @@ class ClusterBuilder {
         usersSecretKeys: {},
         tlsSecret: null,
         environmentSecret: null,
+        identitySecret: null,
         resources: null,
         networkPolicy: false,
         labels: {},

@@ -43,6 +43,12 @@ spec:
             query -h {{ $name }}-master -p "$port" INFO server | grep -qxF "$(echo "$info" | grep ^run_id:)"
           }
           for _ in $(seq 30); do
+            {{- if include "vedette.standbyOf" . }}
+            {{- /* Until its promotion, a standby has the feeder's replication ID (assets/lib/standby.sh). */}}
+            if query -h {{ $name }}-replicas -p "$port" INFO replication | grep -q ^master_replid:ba5efeed; then
+              echo "the standby serves the source's data at {{ $name }}-replicas"; exit
+            fi
+            {{- end }}
             if check; then echo "the master at $master is reachable and has $online replicas"; exit; fi
             sleep 1
           done

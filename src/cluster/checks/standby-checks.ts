@@ -29,18 +29,19 @@ export const STANDBY_PROBLEM_ADVICE: Record<StandbyProblemKind, Advice> = {
   store: "check the network and the credentials for the backup store; the standby then continues by itself",
   source: advise`check that the source sets ${setting("backup.pointInTime", "true")} and uses this store; ${vedette`backup list`} shows the clusters in it`,
   damage: advise`put the file back, or run ${vedette`backup verify`} at the source, which then starts a new archive chain`,
-  key: advise`set ${setting("backup.identityFile")} to the file with the private key of the source's backups, then run ${APPLY_CONFIG}`,
+  key: advise`supply the private key of the source's backups in ${setting("backup.identityFile")}, then run ${APPLY_CONFIG}`,
   memory: advise`give the standby the source's ${setting("size")} or maxmemory in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   version: advise`give the standby the source's server version and modules, then run ${vedette`down`} and ${vedette`up`}`,
   command: advise`give the standby the source's server version, modules and ${setting("redis.config")}, then run ${vedette`down`} and ${vedette`up`}; if it has them, find out who has changed the archive`,
   nodes: START_PROCESSES,
+  data: vedette`up --replace-data`,
   other: advise`run ${vedette`logs supervisor`}`,
 };
 
 /** Checks a standby's lag and its data nodes. It has no master, and its Sentinels have nothing to monitor. */
 export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus): Finding[] {
   const { snapshot } = view;
-  const phase = checkPhase(standby);
+  const phase = checkPhase(standby, snapshot.observedAt);
   return [
     ...(phase === null ? checkProgress(standby, snapshot.observedAt) : [phase]),
     ...checkDataNodes(view).map(replaceRefusedAdvice),
@@ -78,16 +79,18 @@ function checkLinks(nodes: readonly RedisStatus[], progress: StandbyProgress | n
     );
 }
 
-function checkPhase({ phase, source }: StandbyStatus): Finding | null {
+function checkPhase({ phase, source, progress }: StandbyStatus, now: number): Finding | null {
   if (phase === "following") return null;
   if (phase === "detaching" || phase === "starting")
     return createFinding("PROMOTION_UNFINISHED", "error", null, {
       message: "the promotion of the standby is in progress or was interrupted",
       action: advise`${vedette`promote`}, unless it is still running`,
     });
+  // On Kubernetes, the supervisor reports what it waits for.
+  const problem = progress !== null && isReportCurrent(progress, now) ? progress.problem : null;
   return createFinding("STANDBY_STOPPED", "error", null, {
-    message: `the cluster does not follow ${source} yet`,
-    action: APPLY_CONFIG,
+    message: `the cluster does not follow ${problem === null ? `${source} yet` : `its source yet: ${problem.message}`}`,
+    action: problem === null ? APPLY_CONFIG : STANDBY_PROBLEM_ADVICE[problem.kind],
   });
 }
 

@@ -24,7 +24,7 @@ export function checkKubernetesClusterName({ name }: Topology, { problems }: Val
 export const HOST_ONLY_KEYS: Readonly<Record<string, Advice>> = {
   stateDir: "the state is stored on the supervisor's volume",
   "backup.dir": "backups are stored on the supervisor's volume",
-  "backup.identityFile": advise`pass the private key to each restore, with ${vedette`restore --identity FILE`}`,
+  "backup.identityFile": advise`pass the private key to each restore, with ${vedette`restore --identity FILE`}, or set ${setting("kubernetes.identitySecret")}`,
   "logs.dir": "collect the logs of the containers instead",
   "logs.group": "collect the logs of the containers instead",
   "monitoring.metricsBind": "each pod serves its metrics at its own address",
@@ -79,6 +79,7 @@ export const RESERVED_CHART_VALUES: Readonly<Record<string, Advice>> = {
   "sentinel.quorum": "sentinel.quorum",
   "sentinel.downAfterMilliseconds": "sentinel.downAfter",
   "supervisor.environmentSecret": "kubernetes.environmentSecret",
+  "supervisor.identitySecret": "kubernetes.identitySecret",
   "supervisor.persistence.size": "kubernetes.supervisorStorage",
   "networkPolicy.enabled": "kubernetes.networkPolicy",
   commonLabels: "kubernetes.labels",

@@ -132,6 +132,11 @@ const KEYS = {
     "none",
     "A Secret with environment variables for the supervisor pod, such as S3 credentials",
   ),
+  identitySecret: defineOptionalKey(
+    secretNameSchema,
+    "none",
+    "A Secret whose key identity has the age private keys that decrypt backups, for the supervisor pod",
+  ),
   resources: defineNullableKey(
     resourcesSchema,
     "The Kubernetes requests and limits of each data node; default: derived from maxmemory",

@@ -27,8 +27,13 @@ import { buildPreflightReport, type PreflightReport } from "../upgrade/preflight
 import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-policy.ts";
 import { publishEncryptedCa } from "./credential-secrets.ts";
 import { checkPodsCanResync } from "./restart-dry-run.ts";
+import { planStandbyDeployment } from "./standby-deployment.ts";
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
-import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
+import {
+  createImpactConfirmationPrompt,
+  type ConfirmationPrompt,
+  type Operation,
+} from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
 import { describeRemovedProtections, listProtections } from "../../cluster/protections.ts";
 import { describeDurabilityLoss, toAppliedDurability } from "../../cluster/durability-change.ts";
@@ -50,6 +55,8 @@ export type KubectlContext = Pick<Context, "topology" | "report">;
 export const KUBERNETES_STARTUP_TIMEOUT = "10m";
 /** How long to wait for the Sentinels to catch up after a change. They poll replicas every ten seconds. */
 const SETTLE_TIMEOUT = "2m";
+/** A standby has caught up by then, and stays unhealthy for as long as its source does not archive. */
+const STANDBY_SETTLE_TIMEOUT = "15s";
 /** How long to wait for the Sentinels to discover each other once their pods are ready, in ms. */
 const QUORUM_TIMEOUT_MS = 120_000;
 
@@ -82,18 +89,22 @@ async function getPodEvictionWarning(deployed: Topology, topology: Topology): Pr
   return describeEviction(changes, parseMasterMemory(output));
 }
 
-/** Deploys the topology. Asks first if that would evict keys or lower the durability. */
+/** Deploys the topology. Asks first if that would evict keys, lower the durability or replace the data. */
 export const startPodsOperation: Operation<
   RiskConsent & Pick<KubernetesStartOptions, "onChecked">,
-  { evictsKeys: boolean },
+  { evictsKeys: boolean; replacesData: boolean },
   { healthy: boolean },
   KubectlContext
 > = {
   propose: async ({ topology, report }, consent) => {
     const risks = await listPodConfigRisks(topology);
-    const question = createUpPrompt(topology, { force: null, consent }, risks);
+    const riskPrompt = createUpPrompt(topology, { force: null, consent }, risks);
+    const loss = (await planStandbyDeployment(topology))?.loss ?? null;
+    const question: ConfirmationPrompt | null =
+      loss === null ? riskPrompt : { text: [loss, riskPrompt?.text ?? []].flat().join(" "), answer: "name" };
     for (const { name, text } of risks) if (consent.accepted.includes(name)) report(`warning: ${text}`);
-    return { plan: { evictsKeys: risks.some(({ name }) => name === "eviction") }, question };
+    const evictsKeys = risks.some(({ name }) => name === "eviction");
+    return { plan: { evictsKeys, replacesData: loss !== null }, question };
   },
   run: async (ctx, { onChecked }, plan) => ({
     healthy: await startOnKubernetes(ctx, { ...plan, onChecked }),
@@ -108,6 +119,8 @@ interface KubernetesStartOptions {
   isRollback?: boolean;
   /** True if the user has accepted the result of `getPodEvictionWarning`. */
   evictsKeys?: boolean;
+  /** True if the user has accepted that a standby replaces the cluster's data. */
+  replacesData?: boolean;
   /** Runs after the last check that can refuse the deployment, and before the first change. */
   onChecked?: (() => void | Promise<void>) | undefined;
 }
@@ -115,7 +128,7 @@ interface KubernetesStartOptions {
 /** Applies the topology to Kubernetes and returns whether the cluster is healthy afterward. */
 async function startOnKubernetes(
   { topology, report }: KubectlContext,
-  { isRollback = false, evictsKeys = false, onChecked }: KubernetesStartOptions = {},
+  { isRollback = false, evictsKeys = false, replacesData = false, onChecked }: KubernetesStartOptions = {},
 ): Promise<boolean> {
   const images = await getDeployedImages(topology);
   const pods = images?.podCount ?? 0;
@@ -124,21 +137,30 @@ async function startOnKubernetes(
     assertDefaultImageKeepsRelease(topology, [images.current]);
     checkImageChange(topology, images, topology.images.redis);
   }
+  const standby = await planStandbyDeployment(topology);
+  if (standby?.loss != null && !replacesData)
+    throw createRefusalError(
+      `deploying cluster ${topology.name}: ${standby.loss}`,
+      advise`run ${vedette`up`} first`,
+    );
   const objects = await renderDeployableObjects(topology, report);
   for (const warning of await listDeploymentWarnings(topology)) report(`warning: ${warning}`);
   await onChecked?.();
-  await prepareImageUpgrade({ topology, report }, images, isRollback);
+  await prepareImageUpgrade({ topology, report }, images, { isRollback, hasMaster: standby === null });
   if (evictsKeys && pods > 0) await applyMemorySettings({ topology, report });
   // All pods terminate at once, and a removed master waits only a minute for the first node to restart and resync.
   if (pods > 1 && topology.redis.nodes.length === 1)
     await moveMasterToFirstNode({ topology, report }, "it is the only node that remains");
-  await deployToKubernetes(
-    topology,
-    objects,
-    report,
-    () => startStoppedNodes(topology, report),
-    publishEncryptedCa,
-  );
+  const onSupervisorReady = async () => {
+    await startStoppedNodes(topology, report);
+    if (standby === null) return;
+    // The data pods become ready only once they have the source's data. Without --yes, this replaces none of theirs.
+    const action = "waiting for the standby to catch up with its source";
+    report(action);
+    await runInSupervisorPod(topology, action, "up", "--replace-data", ...(replacesData ? ["--yes"] : []));
+  };
+  await deployToKubernetes(topology, objects, report, onSupervisorReady, publishEncryptedCa);
+  if (standby !== null) return succeedsInSupervisorPod(topology, "health", "--wait", STANDBY_SETTLE_TIMEOUT);
   report("waiting for all nodes to join the cluster");
   await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", KUBERNETES_STARTUP_TIMEOUT);
   const hasQuorum = () => succeedsInSupervisorPod(topology, "sentinel-status");
@@ -202,10 +224,10 @@ async function startStoppedNodes(topology: Topology, report: (line: string) => v
 async function prepareImageUpgrade(
   { topology, report }: KubectlContext,
   images: DeployedImages | null,
-  isRollback: boolean,
+  { isRollback, hasMaster }: Record<"isRollback" | "hasMaster", boolean>,
 ): Promise<void> {
   if (images?.isRolledOut !== true || images.current === topology.images.redis) return;
-  await moveMasterToFirstNode({ topology, report }, "its pod is replaced last");
+  if (hasMaster) await moveMasterToFirstNode({ topology, report }, "its pod is replaced last");
   if (!isRollback) await recordRollbackImage(topology, images.current);
 }
 

@@ -27,13 +27,17 @@ export async function runFeedCommand({ io, options, args: [id = ""] }: Invocatio
       if (record?.phase !== "following" || node.kind !== "redis") return;
       const store = await openSourceStore(ctx);
       const archive = new SourceArchive(store, record.source, signal);
-      const source = {
+      const createSource = (dir: string) => ({
         store,
-        identities: readAgeIdentities(ctx.topology),
+        dir,
         action: `following ${record.source}`,
-      };
+        // Read for each file, so that a corrected key needs no restart.
+        get identities() {
+          return readAgeIdentities(ctx.topology);
+        },
+      });
       await withPrivateTempDir(ctx.topology, "archive", (dir) =>
-        new Feeder(ctx, node, archive, { ...source, dir }).run(signal),
+        new Feeder(ctx, node, archive, createSource(dir)).run(signal),
       );
     });
   } finally {

@@ -27,6 +27,15 @@ export function selectUpMode({ name, standby }: Topology, record: StandbyRecord 
   );
 }
 
+/**
+ * Describes what a conversion does to a cluster that has data.
+ *
+ * @param isStandby true if that data is another source's, of which no node keeps a copy
+ */
+export function describeDataReplacement({ name }: Topology, source: string, isStandby: boolean): string {
+  return `${name} will reject all writes, and its data will be replaced with that of ${source}.${isStandby ? "" : " Each node keeps its present data as a safety copy."}`;
+}
+
 /** The steps of an ordinary start that need neither a master nor Sentinels. */
 const KEPT_STEPS: readonly StepKind[] = [
   "bind-state-dir",

@@ -11,7 +11,7 @@ import { STANDBY_RECORD } from "../../state/standby-records.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { getStartupSteps, getUpSteps, summarizeUp, upOperation, type UpOptions } from "../lifecycle/up.ts";
 import { planStopNodes } from "../restore/plan-restore.ts";
-import { planStandbyStart, selectUpMode } from "./plan-standby-up.ts";
+import { describeDataReplacement, planStandbyStart, selectUpMode } from "./plan-standby-up.ts";
 import { resolveSourceName } from "./source-archive.ts";
 import { standbyExecutors, waitForFeeder } from "./standby-executors.ts";
 
@@ -101,7 +101,7 @@ async function describeConversion(
   if (!redis.some(({ hasData }) => hasData) && processes.every(({ state }) => state === "stopped"))
     return null;
   const isStandby = (await runtime.store.read(STANDBY_RECORD))?.phase === "following";
-  return `${topology.name} will reject all writes, and its data will be replaced with that of ${source}.${isStandby ? "" : " Each node keeps its present data as a safety copy."}`;
+  return describeDataReplacement(topology, source, isStandby);
 }
 
 /** Plans stopping a cluster that becomes a standby. Every node must then start again with the marker. */

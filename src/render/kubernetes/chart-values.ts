@@ -42,6 +42,7 @@ export function buildChartValues(topology: Topology, configText: string): ChartV
     sentinel: { replicas: sentinel.nodes.length },
     supervisor: {
       environmentSecret: kubernetes.environmentSecret ?? "",
+      identitySecret: kubernetes.identitySecret ?? "",
       persistence: { size: kubernetes.supervisorStorage ?? "" },
     },
     // `helm template` cannot look up the Secret, so the chart would generate a new password every time.

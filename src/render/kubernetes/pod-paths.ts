@@ -12,6 +12,10 @@ export const POD_MODULE_LIST = `${POD_INIT_SCRIPTS_DIR}/modules.txt`;
 export const POD_MODULES_DIR = "/server/modules";
 /** The ConfigMap with the configuration file. */
 export const POD_CONFIG_DIR = "/config";
+/** The `standby` record from the state ConfigMap, in the init container of a standby's node. */
+export const POD_STANDBY_RECORD = "/records/standby.json";
+/** The age identities from `kubernetes.identitySecret`, in the supervisor's container. */
+export const POD_IDENTITY_FILE = "/run/vedette-identity/identity";
 /** The directory with the keys of the password Secret and the active passwords. */
 export const POD_SECRETS_DIR = "/secrets";
 /**

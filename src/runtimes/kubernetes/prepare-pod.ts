@@ -1,4 +1,4 @@
-import { cpSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { renderContainerNodeConf } from "../../render/compose/docker-config-files.ts";
 import {
@@ -8,6 +8,7 @@ import {
   POD_CONFIG_DIR,
   POD_INIT_SCRIPTS_DIR,
   POD_SCRIPT_TLS_FILES,
+  POD_STANDBY_RECORD,
   POD_STATE_DIR,
   TOPOLOGY_FILE,
 } from "../../render/kubernetes/pod-paths.ts";
@@ -18,12 +19,14 @@ import {
   buildNodeRunnerEnv,
 } from "../../render/node-start-env.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { tryParseJson } from "../../base/file-reads.ts";
 import { toInContainerTopology, CONTAINER_DATA_DIR, CONTAINER_TLS_DIR } from "../../config/container-view.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { loadUntrustedTopology } from "../../config/load-topology.ts";
 import { listAllNodes, findNode, type ClusterNode, type Topology } from "../../config/topology.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
 import { createPrivateDir, readNonEmptyText, readText, replaceFile } from "../../state/state-files.ts";
+import { STANDBY_RECORD } from "../../state/standby-records.ts";
 import { assertStateFormatSupported } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { parseSentinelOnDiskState } from "../interface/node-records.ts";
@@ -53,6 +56,7 @@ import {
   probeRunningPeers,
   type RunningPeer,
 } from "./running-peers.ts";
+import { selectStandbyMarker } from "./standby-marker-decision.ts";
 import { listPendingMemoryChanges } from "../../cluster/memory-change.ts";
 import {
   DATA_DIR_FEATURES,
@@ -67,7 +71,7 @@ import {
  *
  * @param podName the pod's name
  * @throws {VedetteError} if a volume or the configuration is unusable, the pod could not communicate with the running nodes, or
- *   its new settings would evict keys
+ *   its new settings would evict keys or make a running cluster a standby
  */
 export async function preparePod(podName: string): Promise<void> {
   await assertVolumesSupported(podName);
@@ -138,6 +142,7 @@ function prepareNode(topology: Topology, node: ClusterNode, peers: readonly Runn
   );
   if (node.kind === "redis")
     assertPodKeepsKeys(peers, listPendingMemoryChanges(node, listPendingConfChanges(copy, template)));
+  updateStandbyMarker(topology, peers);
   // Do not override the master of a Sentinel that already has one, because it may be a server that is being
   // adopted.
   const hasMaster =
@@ -155,6 +160,19 @@ function prepareNode(topology: Topology, node: ClusterNode, peers: readonly Runn
     // An empty ephemeral volume does not show that the cluster is new.
     isEphemeral ? "" : (readText(join(POD_CONFIG_DIR, BOOTSTRAP_DEADLINE_FILE)) ?? ""),
   );
+}
+
+function updateStandbyMarker({ standby }: Topology, peers: readonly RunningPeer[]): void {
+  const file = join(POD_NODE, "standby");
+  const marker = selectStandbyMarker({
+    of: standby?.of ?? null,
+    marker: readText(file) ?? "",
+    record:
+      STANDBY_RECORD.schema.safeParse(tryParseJson(readText(POD_STANDBY_RECORD) ?? "null")).data ?? null,
+    hasMaster: peers.some(({ hasMaster }) => hasMaster),
+  });
+  if (marker === "") rmSync(file, { force: true });
+  else replaceFile(file, marker);
 }
 
 /**

@@ -38,6 +38,8 @@ export interface RunningPeer {
   difference: keyof typeof DIFFERENCES | null;
   /** True if the node is a master with a connected replica. */
   isActiveMaster: boolean;
+  /** Set if the node is a master, or a Sentinel that monitors one. */
+  hasMaster?: true;
   /** Set if the node is a master. */
   memory?: MasterMemory;
 }
@@ -111,7 +113,14 @@ export function classifyPeer(
   if (Number(/^tcp_port:(\d+)/m.exec(info)?.[1]) !== node.port) return differ("port");
   const isActiveMaster = /^role:master\s+connected_slaves:[1-9]/m.test(info);
   const memory = toMasterMemory(node.id, parseInfo(info));
-  return { node, difference: null, isActiveMaster, ...(memory && { memory }) };
+  const hasMaster = /^(?:role:master|master0:name=)/m.test(info);
+  return {
+    node,
+    difference: null,
+    isActiveMaster,
+    ...(hasMaster && { hasMaster }),
+    ...(memory && { memory }),
+  };
 }
 
 /**

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { Readable } from "node:stream";
 import { createGunzip, gzip } from "node:zlib";
 import { availableParallelism } from "node:os";
@@ -6,6 +7,7 @@ import { VedetteError } from "../../../base/errors.ts";
 import { advise, setting } from "../../../base/remedy.ts";
 import { readIdentityFile } from "../../../base/identity-file.ts";
 import type { BackupCompression } from "../../../config/settings/backup-settings.ts";
+import { POD_IDENTITY_FILE } from "../../../render/kubernetes/pod-paths.ts";
 import { STREAM_CHUNK_BYTES, pipeWithCleanup } from "./checksum-stream.ts";
 import type { Topology } from "../../../config/topology.ts";
 
@@ -75,11 +77,12 @@ export async function decodeBackupStream(
 }
 
 /**
- * Reads the age identities from `file`, or from `backup.identityFile` by default. The file has one identity
- * per line; comments are ignored.
+ * Reads the age identities from `file`, or by default from `backup.identityFile` or the Secret that is mounted in the
+ * supervisor's pod. The file has one identity per line; comments are ignored.
  */
-export function readAgeIdentities({ backup }: Topology, file: string | null = null): string[] {
-  const path = file ?? backup.identityFile;
+export function readAgeIdentities({ backup, kubernetes }: Topology, file: string | null = null): string[] {
+  const isMounted = kubernetes.identitySecret !== null && existsSync(POD_IDENTITY_FILE);
+  const path = file ?? backup.identityFile ?? (isMounted ? POD_IDENTITY_FILE : null);
   if (path === null) return [];
   try {
     return readIdentityFile(path);
