@@ -12,6 +12,7 @@ import type { RestartPlan } from "../lifecycle/plan-restart.ts";
 import { assertImpactsConfirmed, type Operation } from "../../engine/operation.ts";
 import { KUBERNETES_STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
 import { proposePodRestart } from "./restart-dry-run.ts";
+import { isDeployedStandby } from "./standby-deployment.ts";
 import { parseErrorDocument } from "../../base/reported-error.ts";
 import { formatArchiveWarning, type ShutdownArchiveOutcome } from "../lifecycle/archive-before-stop.ts";
 import type { DownResult } from "../lifecycle/down.ts";
@@ -77,6 +78,8 @@ export const stopPodsOperation: Operation<null, { isPersistent: boolean }, DownR
     const startedAt = performance.now();
     let isArchiveComplete: boolean | null = null;
     await scaleClusterToZero(ctx.topology, async () => {
+      // A standby has no schedule and no archive, and refuses both commands.
+      if (await isDeployedStandby(ctx.topology).catch(() => false)) return;
       await cancelScheduleInPod(ctx);
       if (ctx.topology.backup.pointInTime) isArchiveComplete = await completeArchiveInPod(ctx);
     });

@@ -11,10 +11,10 @@ import { KubectlOperation } from "../../runtimes/kubernetes/kubectl.ts";
 import { STANDBY_RECORD } from "../../state/standby-records.ts";
 import { describeDataReplacement, selectUpMode } from "../standby/plan-standby-up.ts";
 
-/** Returns the record of a standby that has not been promoted, or else null, from the state ConfigMap. */
-export async function readUnpromotedRecord(topology: Topology): Promise<StandbyRecord | null> {
+/** Returns true if the state ConfigMap records a standby that has not been promoted. */
+export async function isDeployedStandby(topology: Topology): Promise<boolean> {
   const record = await readStandbyRecord(topology);
-  return record?.phase === "promoted" ? null : record;
+  return record !== null && record.phase !== "promoted";
 }
 
 async function readStandbyRecord(topology: Topology): Promise<StandbyRecord | null> {
