@@ -96,7 +96,7 @@ export const BACKUP_FINDINGS = {
     meaning:
       "`backup.drill` is set, but the backups are encrypted and the cluster has no private key, so the supervisor skips the restore test. No test has passed in the last 35 days.",
     action:
-      "Run `vedette test-restore --identity FILE` on the machine that has the private key and `vedette.yaml`. Except on Kubernetes, you can set `backup.identityFile` instead.",
+      "Run `vedette test-restore --identity FILE` on the machine that has the private key and `vedette.yaml`. You can set `backup.identityFile` instead, or `kubernetes.identitySecret` on Kubernetes.",
   },
   NO_BACKUP: {
     rank: 1290,
