@@ -72,6 +72,7 @@ import { createCrowdedNodesTask } from "../features/resource-usage/activity/crow
 import { createSlowCommandTask } from "../features/resource-usage/activity/slow-command-task.ts";
 import { FeederTask, unlessStandby } from "../features/standby/feeder-task.ts";
 import { createPodStandbyTask } from "../features/standby/pod-standby.ts";
+import { createMissedPromotionTask } from "../features/standby/unavailable-pods.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 import type { NodeObserver } from "../runtimes/interface/node-host.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
@@ -214,6 +215,7 @@ function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime
     createUserSecretTask(ctx),
     createMigrationTask(ctx),
     createPodStandbyTask({ ...ctx, runtime }),
+    createMissedPromotionTask({ ...ctx, runtime }, runtime),
     createServiceAddressTask(ctx, runtime.pods),
   ];
 }

@@ -1,5 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder, createUnreachableStatus } from "../../test/support/cluster-builder.ts";
+import {
+  buildStandbyCluster,
+  PARKED_STATUS,
+  createClusterBuilder,
+  createUnreachableStatus,
+} from "../../test/support/cluster-builder.ts";
 import { computeRoleLabels, moveMasterLabel } from "./role-labels.ts";
 import type { RedisStatus, Snapshot } from "./snapshot.ts";
 
@@ -35,6 +40,11 @@ function reportReplicasDown(snapshot: Snapshot, count: number): Snapshot {
 }
 
 describe("computeRoleLabels", () => {
+  it("labels a standby's node whose link is down, which leaves the choice to its readiness", () => {
+    const { snapshot } = buildStandbyCluster({}, PARKED_STATUS);
+    expect(computeRoleLabels(snapshot, new Map([["redis-2", null]])).get("redis-2")).toBe("replica");
+  });
+
   it.each([
     ["the cluster is healthy", observe([])],
     ["the master is still fenced", observe([{ fenced: true }])],

@@ -5,10 +5,11 @@ import type { Invocation } from "../../terminal/command.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { promoteOperation, type PromotionResult } from "./promote.ts";
+import { excludeUnavailablePods } from "./unavailable-pods.ts";
 
 /** Implements `vedette promote`. */
-export function runPromoteCommand(invocation: Invocation): Promise<number> {
-  const ctx = openContext(invocation.io, invocation.options);
+export async function runPromoteCommand(invocation: Invocation): Promise<number> {
+  const ctx = await excludeUnavailablePods(openContext(invocation.io, invocation.options));
   const request = { force: invocation.options.force === true };
   return runOperationInCli(invocation, ctx, promoteOperation, request, {
     result: (result) => renderPromotion(ctx.topology.name, result),
