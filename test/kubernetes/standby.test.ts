@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import type { StatusJson } from "../../src/cluster/status-json.ts";
+import { CONTAINER_PID_FILE } from "../../src/render/node-start-env.ts";
 import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes-cluster.ts";
 
 /** See gitops.test.ts. This machine must reach the bucket too. */
@@ -186,11 +187,31 @@ describe.runIf(BUCKET !== null)("a standby from Helm", () => {
     );
   });
 
-  it("replaces existing data only after the command that the finding names", async () => {
+  it("is promoted without a data pod and a Sentinel's pod, which join later", async () => {
+    const scale = (set: string, count: number) =>
+      second.kubectl("scale", `statefulset/cache-${set}`, `--replicas=${count}`);
+    await Promise.all([scale("redis", 1), scale("sentinel", 2)]);
     await first.helm("uninstall", "cache", "--wait", "--cascade=foreground");
-    await retryUntilResolved(() => second.vedetteInPod("promote", "--yes"));
+    await second.kubectl("wait", "--for=delete", "pod/cache-redis-1", "pod/cache-sentinel-2", "--timeout=2m");
+    await waitForFinding(second, "has stopped archiving");
+    await second.vedetteInPod("promote", "--yes");
     await second.vedetteInPod("connect-master", "--", "SET", "count", "2");
+    await Promise.all([scale("redis", 2), scale("sentinel", 3)]);
+    await waitForPods(second);
     await second.helm("test", "cache");
+  });
+
+  it("replaces a pod that has run through the promotion without noticing it", async () => {
+    const script = `echo following cache >/data/vedette/standby; read -r pid _ <${CONTAINER_PID_FILE}; kill "$pid"`;
+    await second.kubectl("exec", "cache-sentinel-1", "--", "sh", "-c", script).catch(() => {}); // the container exits
+    await retryUntilResolved(async () => {
+      expect(await second.readLogs("supervisor")).toContain("which has missed the promotion");
+      expect(await readMarker(second, "sentinel-1")).toBe("promoted cache");
+    });
+    await waitForPods(second);
+  });
+
+  it("replaces existing data only after the command that the finding names", async () => {
     await first.deployChart("install", createValues(STANDBY));
     await waitForFinding(first, "up --replace-data");
     await expect(first.vedetteInPod("up", "--replace-data")).rejects.toThrow("its data will be replaced");
