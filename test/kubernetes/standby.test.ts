@@ -38,7 +38,7 @@ function applySecret(site: KubernetesCluster, name: string, stringData: object):
 
 /** Builds the arguments of kubectl that run redis-cli as the operator in a Sentinel's pod, against a Service. */
 function buildCliArgs(service: string, isTls: boolean, ...args: string[]): string[] {
-  const cli = `redis-cli -e --user operator ${isTls ? "--tls --cacert /tmp/ca.crt" : ""} -h cache-${service}`;
+  const cli = `redis-cli -e -t 5 --user operator ${isTls ? "--tls --cacert /tmp/ca.crt" : ""} -h cache-${service}`;
   const script = `REDISCLI_AUTH=$(cat /data/vedette/secret) exec ${cli} "$@"`;
   return ["exec", "cache-sentinel-0", "-c", "sentinel", "--", "sh", "-c", script, "sh", ...args];
 }
