@@ -169,7 +169,8 @@ export class Feeder {
     if (this.transfer === null && mayReload && isParked) this.reload(latest, fed);
     else if (this.transfer === null && !mayReload) await this.continueAt(next ?? fed.place, fed);
     // The segments that were sent last may have filled the node.
-    if (fed.place !== null && !mayReload) assertFitsMemory(fed.usedBytes, fed.maxMemoryBytes, fed.place.chain);
+    if (fed.place !== null && !mayReload)
+      assertFitsMemory(fed.usedBytes, fed.maxMemoryBytes, fed.place.chain);
     if (!needsReload || mayReload || others.length > 0) return null;
     return {
       kind: "nodes",

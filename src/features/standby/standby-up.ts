@@ -61,7 +61,8 @@ export const standbyUpOperation: typeof upOperation = {
     });
     // Without the lease, so that `down` and `promote` can run during a long first load.
     const since = ctx.clock.now();
-    if (request.supervisor) await waitForFeeder(ctx, ({ at, isCaughtUp }) => at > since && isCaughtUp);
+    if (request.supervisor)
+      await waitForFeeder(ctx, ({ at, isCaughtUp, problem }) => at > since && isCaughtUp && problem === null);
     return summarizeUp(ctx, steps, startedAt);
   },
 };
