@@ -57,7 +57,7 @@ const saveRdb = (replId: string) =>
 function runShell(code: string, env: Record<string, string> = {}): void {
   const script = `set -u
     node_dir=$1 clean_stop_file=$1/clean-stop saved_stop_file=$1/saved aof_options='' serving_at=0 active_at=0
-    for part in common process node-data file-evidence archive-links safety-copies; do . "assets/lib/$part.sh"; done
+    for part in common process node-data file-evidence archive-links safety-copies standby; do . "assets/lib/$part.sh"; done
     query_own_master() { echo "\${MASTER_INFO:-}" | tr ' ' '\\n'; }
     sync() { :; }
     sync_directories() { :; }

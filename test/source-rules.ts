@@ -140,6 +140,7 @@ const PURE_FILES = [
   /^src\/features\/lifecycle\/(initial-master|start-preconditions|systemd-unit)\.ts$/,
   /^src\/features\/resource-usage\/activity\/blocking-commands\.ts$/,
   /^src\/features\/resource-usage\/memory\/(census-history|memory-report|steady-growth)\.ts$/,
+  /^src\/features\/standby\/(replication-id|standby-problem)\.ts$/,
   /^src\/features\/upgrade\/preflight\/preflight-(report|settings|users)\.ts$/,
 ];
 

@@ -31,6 +31,7 @@ jobs:
           - seeded-defects
           - lifecycle
           - backup
+          - standby
           - security
           - attack
           - diagnostics

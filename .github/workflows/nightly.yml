@@ -24,7 +24,7 @@ jobs:
       command: |
         micromamba create -y -q -p /opt/compose --override-channels -c conda-forge docker-compose
         PATH=/opt/compose/bin:$PATH make test-all TEST_SERVER=${{ matrix.server }} \
-          AREA="gate failover data-safety workload resource-usage lifecycle backup security diagnostics drills monitoring console clients docker simulated-hosts"
+          AREA="gate failover data-safety workload resource-usage lifecycle backup standby security diagnostics drills monitoring console clients docker simulated-hosts"
 
   soak:
     uses: ./.github/workflows/run.yml

@@ -6,6 +6,7 @@ import { requireNode, withPooledConnections, type Context } from "../../engine/c
 import { WakeableSleep } from "../../engine/wakeable-sleep.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
 import { getCommandBytes, type ArchiveChain } from "../archive/archive-chain.ts";
+import { toStandbyProblem } from "./classify-problem.ts";
 import { FeedSession, type SegmentSource } from "./feed-session.ts";
 import { assertCanLoadBase, assertFitsMemory, parseHeaderNumber, parseUsedMemory } from "./plan-capacity.ts";
 import { canReload, selectUpstream, type FeedingState, type StandbyNode } from "./plan-feeding.ts";
@@ -21,7 +22,7 @@ import { listenForReplica, type SyncRequest } from "./replica-listener.ts";
 import type { CommandRules } from "./screen-segment.ts";
 import type { SourceArchive } from "./source-archive.ts";
 import { pointReplica, readCommandRules, readNodes, type NodeReading } from "./standby-nodes.ts";
-import { StandbyProblemError, toStandbyProblem, type StandbyProblem } from "./standby-problem.ts";
+import { StandbyProblemError, type StandbyProblem } from "./standby-problem.ts";
 
 /** The intervals in ms at which the feeder checks the nodes, reads the latest manifest, lists the chains and reports. */
 const INTERVAL_MS = { pass: 250, manifest: 750, listing: 5_000, report: 2_000 };

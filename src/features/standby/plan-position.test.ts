@@ -49,7 +49,7 @@ describe("locating a node in the archive", () => {
 });
 
 it("follows the chain that ends last, and of two that end together the one that continues", () => {
-  const ended = createChain("ended", [], { ended: "rollover" } as unknown as Partial<ArchiveChain>);
+  const ended = createChain("ended", [], { ended: "rollover" });
   const older = createChain("older", [], { from: 20_000, until: 50_000 });
   expect(selectLatestChain([older, ended, CHAIN])).toBe(CHAIN);
   expect(selectLatestChain([older, ended])).toBe(ended);

@@ -8,7 +8,7 @@ describe("whether the source still runs", () => {
   const check = (silentMs: number, { isFinal = false, heartbeat = null as number | null } = {}) => {
     const until = FIXTURE_NOW - silentMs;
     const archive = { mark: "1", until, changedAt: until, intervalMs: 10_000, isFinal };
-    return describeLiveSource(archive, heartbeat, FIXTURE_NOW);
+    return describeLiveSource(archive, { at: heartbeat, intervalMs: 30_000 }, FIXTURE_NOW);
   };
 
   it("waits for three silent intervals, unless down has ended the archive", () => {

@@ -17,18 +17,17 @@ import { listAllNodes, type NodeId, type Topology } from "../../config/topology.
 import { createStopStep, SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
-import { HEARTBEAT_INTERVAL_MS } from "../backup/catalog/store-heartbeat.ts";
 
 export type Promotion = NonNullable<StandbyRecord["promotion"]>;
 
 /**
  * Returns why the source may still accept writes, or null if it has stopped.
  *
- * @param heartbeat the time in the source's heartbeat file (Unix ms), which continues while its archive fails or starts a chain
+ * @param heartbeat the time in the source's heartbeat file (Unix ms) and its interval. It continues while its archive fails or starts a chain
  */
 export function describeLiveSource(
   archive: SourceArchiveEnd,
-  heartbeat: number | null,
+  heartbeat: { at: number | null; intervalMs: number },
   now: number,
 ): string | null {
   const limitMs = getSilenceLimitMs(archive);
@@ -36,10 +35,10 @@ export function describeLiveSource(
     const silentMs = Math.max(0, Math.round((now - archive.changedAt) / 1000) * 1000);
     return `is still archiving: its archive changed ${silentMs / 1000} s ago, and counts as stopped after ${formatDuration(limitMs)}`;
   }
-  if (heartbeat === null || heartbeat < archive.until + limitMs) return null;
-  return now - heartbeat > 2 * HEARTBEAT_INTERVAL_MS
+  if (heartbeat.at === null || heartbeat.at < archive.until + limitMs) return null;
+  return now - heartbeat.at > 2 * heartbeat.intervalMs
     ? null
-    : `was still running at ${formatUtcTime(heartbeat)}, although its archive ends at ${formatUtcTime(archive.until)}`;
+    : `was still running at ${formatUtcTime(heartbeat.at)}, although its archive ends at ${formatUtcTime(archive.until)}`;
 }
 
 /** Returns true if a report shows that a node has at least the archive up to `end`. */

@@ -15,7 +15,7 @@ import type { Step } from "../../engine/steps.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
 import { withArchiveLock } from "../archive/archive-run.ts";
-import { readStoreHeartbeat } from "../backup/catalog/store-heartbeat.ts";
+import { HEARTBEAT_INTERVAL_MS, readStoreHeartbeat } from "../backup/catalog/store-heartbeat.ts";
 import { computeRestoreEpoch } from "../restore/plan-restore.ts";
 import { toArchiveEnd } from "./plan-position.ts";
 import {
@@ -111,7 +111,7 @@ async function inspectSource(
     const heartbeat = Date.parse((await readStoreHeartbeat(store, latest.origin?.id ?? "")) ?? "") || null;
     const options = { now: clock.now(), defaultIntervalMs: topology.backup.archiveIntervalMs };
     const end = toArchiveEnd(latest, await runtime.store.read(STANDBY_PROGRESS_RECORD), options);
-    const reason = describeLiveSource(end, heartbeat, options.now);
+    const reason = describeLiveSource(end, { at: heartbeat, intervalMs: HEARTBEAT_INTERVAL_MS }, options.now);
     return { end, warning: reason && `${source} ${reason}` };
   };
   const { end, warning } = await read().catch((error: unknown) => ({
