@@ -5,7 +5,7 @@
 #
 #   run COMMAND...           Run a command on the hosts' network, with the TEST_HOSTS variables set. If no hosts
 #                            are up, start them first and remove them afterward.
-#   up                       Start host-1 to host-5. The first call builds their disk image.
+#   up                       Start host-1 to host-6. The first call builds their disk image.
 #   down                     Remove the hosts and their disks.
 #   exec HOST COMMAND...     Run a command as root on a host, without using the network.
 #   stop|start HOST          Cut the power, which discards unsynced writes; boot again.
@@ -27,7 +27,7 @@ release=${TEST_HOSTS_RELEASE:-}
 cache=/var/cache/$group${release:+/$release}
 state=/var/lib/$group
 
-hosts=(host-{1..5})
+hosts=(host-{1..6})
 subnet=10.77.0 # host-N has the address .(10+N), and the workstation has .254
 user='admin'
 disk_size=4G

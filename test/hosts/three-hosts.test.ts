@@ -1,7 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { connect, createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
@@ -9,10 +7,10 @@ import { expect, it, onTestFinished } from "vitest";
 import { shellQuote } from "../../src/base/shell-quote.ts";
 import type { ProductionChecklistItem } from "../../src/features/diagnostics/doctor/production-checklist.ts";
 import { repoFiles, repoRoot } from "../repo-files.ts";
+import { getWorkstationAddress, startBucket } from "../support/hosts-bucket.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
 import { startWebhookSink } from "../support/notification-sinks.ts";
 import { readPageSteps, toComparableLines } from "../support/page-steps.ts";
-import { startSwift } from "../support/swift-server.ts";
 import { openTerminal } from "../support/terminal-session.ts";
 import {
   CAN_INJECT_FAULTS,
@@ -48,30 +46,6 @@ function prepareWorkstation(dir: string): NodeJS.ProcessEnv {
     npm_config_prefix: dir,
     // The hosts' network has no registry, so `make test-hosts` puts the page's packages into npm's cache.
     npm_config_offline: "true",
-  };
-}
-
-/** Returns the address at which the hosts reach this machine. */
-function getWorkstationAddress(): string {
-  const args = ["-F", SSH_CONFIG, HOST_NAMES[0]!, "echo $SSH_CONNECTION"];
-  return execFileSync("ssh", args, { encoding: "utf8" }).split(" ")[0]!;
-}
-
-/** Starts an S3 server with the page's bucket, which the hosts reach at `address`. Returns its endpoint and credentials. */
-async function startBucket(address: string): Promise<{ endpoint: string; env: NodeJS.ProcessEnv }> {
-  const swift = await startSwift();
-  onTestFinished(() => swift.stop());
-  await swift.createBucket("my-backups");
-  const relay = createServer((client) => {
-    const server = connect(Number(new URL(swift.endpoint).port), "127.0.0.1");
-    client.on("error", () => server.destroy()).pipe(server);
-    server.on("error", () => client.destroy()).pipe(client);
-  });
-  await once(relay.listen(0, address), "listening");
-  onTestFinished(() => void relay.close());
-  return {
-    endpoint: `http://${address}:${(relay.address() as AddressInfo).port}`,
-    env: { AWS_ACCESS_KEY_ID: swift.accessKey, AWS_SECRET_ACCESS_KEY: swift.secretKey },
   };
 }
 

@@ -8,7 +8,7 @@ import type { CliResult } from "./cli.ts";
 // Access to the Linux hosts of `make test-hosts`. test/README.md documents the variables.
 
 const { TEST_HOSTS = "", TEST_HOSTS_SSH_CONFIG = "", TEST_HOSTS_MACHINE = "" } = process.env;
-/** All hosts. The overlapping faults use five. */
+/** All hosts. The overlapping faults use five, and a standby and its source use six. */
 export const ALL_HOSTS: readonly string[] = TEST_HOSTS.split(/[\s,]+/).filter(Boolean);
 const busyHosts = new Set<string>();
 
