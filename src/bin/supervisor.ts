@@ -215,7 +215,7 @@ function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime
     createUserSecretTask(ctx),
     createMigrationTask(ctx),
     createPodStandbyTask({ ...ctx, runtime }),
-    createMissedPromotionTask({ ...ctx, runtime }, runtime),
+    createMissedPromotionTask({ ...ctx, runtime }, runtime.pods),
     createServiceAddressTask(ctx, runtime.pods),
   ];
 }

@@ -79,7 +79,7 @@ describe.runIf(BUCKET !== null)("a standby from vedette up, with TLS and an encr
   async function move(from: KubernetesCluster, to: KubernetesCluster): Promise<void> {
     const writing = from
       .kubectl(...buildCliArgs("master", true, "-r", "-1", "-i", "0.01", "INCR", "count"))
-      .catch((error: Error) => String((error.cause as { stdout: string }).stdout));
+      .catch((error: Error) => (error.cause as { stdout: string }).stdout);
     await expect
       .poll(() => from.vedette("connect-master", "--", "GET", "count"), { timeout: 30_000 })
       .not.toBe(String(count));

@@ -1,7 +1,7 @@
 // On Kubernetes, the pods mark themselves as a standby (`selectStandbyMarker`). The supervisor's pod then records it.
 import { pollLastValue } from "../../base/clock.ts";
 import { createRefusalError, describeError, UsageError } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
+import { advise, APPLY_CONFIG, setting, vedette } from "../../base/remedy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { StandbyRecord } from "../../cluster/standby-status.ts";
 import { withLease, type Context } from "../../engine/context.ts";
@@ -10,11 +10,7 @@ import type { Operation } from "../../engine/operation.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
-import { isKubernetesRuntime } from "../../runtimes/kubernetes/kubernetes-runtime.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
-import type { Invocation } from "../../terminal/command.ts";
-import { openContext } from "../../terminal/open-context.ts";
-import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { describeDataReplacement, selectUpMode } from "./plan-standby-up.ts";
 import { resolveSourceName } from "./source-archive.ts";
 import { standbyExecutors, waitForFeeder } from "./standby-executors.ts";
@@ -89,26 +85,22 @@ function recordStandby(ctx: Context, record: StandbyRecord): Promise<void> {
   });
 }
 
-/** Implements `vedette up --replace-data`: records the standby after a confirmation, and waits until it has caught up. */
-export function runReplaceDataCommand(invocation: Invocation): Promise<number> {
-  const ctx = openContext(invocation.io, invocation.options);
-  return runOperationInCli(invocation, ctx, followInPodOperation, null, {
-    plan: ({ record }) => (record === null ? "" : `follow ${record.source}`),
-    result: ({ standby }) =>
-      standby === null
-        ? `${ctx.topology.name} was promoted, and keeps its data`
-        : `${ctx.topology.name} is a standby of ${standby}`,
-  });
-}
-
-const followInPodOperation: Operation<null, { record: StandbyRecord | null }, { standby: string | null }> = {
+/** Records the standby, after a confirmation if the nodes have data, and waits until it has caught up. */
+export const followInPodOperation: Operation<
+  null,
+  { record: StandbyRecord | null },
+  { standby: string | null }
+> = {
   propose: async (ctx) => {
     const { topology, runtime } = ctx;
     const action = `starting the standby ${topology.name}`;
-    if (!isKubernetesRuntime(runtime) || topology.standby === null)
-      throw new UsageError(`${action}: --replace-data applies only to a standby on Kubernetes`, {
-        next: advise`run ${vedette`up`}`,
-      });
+    if (topology.standby === null)
+      throw new UsageError(
+        `${action}: --replace-data needs a standby section in the deployed configuration`,
+        {
+          next: advise`set ${setting("standby.of")}, then run ${APPLY_CONFIG}`,
+        },
+      );
     const [{ of }, stored] = [topology.standby, await runtime.store.read(STANDBY_RECORD)];
     if (selectUpMode(topology, stored) !== "convert") return { plan: { record: null }, question: null };
     const source = await resolveSourceName(ctx, of);

@@ -1,6 +1,7 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
+import { isKubernetesRuntime } from "../../runtimes/kubernetes/kubernetes-runtime.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
@@ -9,7 +10,9 @@ import { excludeUnavailablePods } from "./unavailable-pods.ts";
 
 /** Implements `vedette promote`. */
 export async function runPromoteCommand(invocation: Invocation): Promise<number> {
-  const ctx = await excludeUnavailablePods(openContext(invocation.io, invocation.options));
+  const opened = openContext(invocation.io, invocation.options);
+  const { runtime } = opened;
+  const ctx = isKubernetesRuntime(runtime) ? await excludeUnavailablePods(opened, runtime.pods) : opened;
   const request = { force: invocation.options.force === true };
   return runOperationInCli(invocation, ctx, promoteOperation, request, {
     result: (result) => renderPromotion(ctx.topology.name, result),

@@ -14,7 +14,7 @@ import { selectUpMode } from "./plan-standby-up.ts";
 /** Implements `vedette up`, for a standby and for an ordinary cluster. */
 export async function runUpOrStandbyCommand(invocation: Invocation): Promise<number> {
   if (invocation.options.replaceData === true)
-    return (await import("./pod-standby.ts")).runReplaceDataCommand(invocation);
+    return (await import("./replace-data-command.ts")).runReplaceDataCommand(invocation);
   return runUpWithCredentialsCommand(invocation, (input, installSecrets) =>
     runUpCommand(input, installSecrets, async ({ topology, runtime }): Promise<UpVariant> => {
       const record = await runtime.store.read(STANDBY_RECORD).catch(nullIfDamaged);

@@ -1,4 +1,5 @@
 // A promotion on Kubernetes continues without a pod that is unavailable, and that pod catches up later.
+import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { createRefusalError } from "../../base/errors.ts";
@@ -8,14 +9,19 @@ import { getMajority, listAllNodes, type NodeId } from "../../config/topology.ts
 import type { Context } from "../../engine/context.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import { POD_NODE } from "../../render/kubernetes/pod-paths.ts";
-import { isKubernetesRuntime, type KubernetesRuntime } from "../../runtimes/kubernetes/kubernetes-runtime.ts";
 import { STANDBY_RECORD } from "../../state/standby-records.ts";
 
 /** How long a pod may take to run a command, and how often a missed promotion is looked for, in ms. */
 const POD_TIMEOUT_MS = 10_000;
 
+/** The part of the Kubernetes runtime that this module needs. */
+interface Pods {
+  createShell(id: NodeId): (action: string, script: string, args: string[]) => Promise<Readable>;
+  replace(id: NodeId): Promise<void>;
+}
+
 /** Returns a node's file `standby`, or null if its pod does not run commands. */
-function readMarker({ pods }: KubernetesRuntime, id: NodeId): Promise<string | null> {
+function readMarker(pods: Pods, id: NodeId): Promise<string | null> {
   const reading = pods.createShell(id)("reading the standby marker", `cat ${POD_NODE}/standby || true`, []);
   const timeout = new Promise<null>((resolve) =>
     setTimeout(resolve, stretchTimeout(POD_TIMEOUT_MS), null).unref(),
@@ -28,11 +34,10 @@ function readMarker({ pods }: KubernetesRuntime, id: NodeId): Promise<string | n
  *
  * @throws {VedetteError} if no majority of the Sentinels would remain
  */
-export async function excludeUnavailablePods(ctx: Context): Promise<Context> {
+export async function excludeUnavailablePods(ctx: Context, pods: Pods): Promise<Context> {
   const { topology, runtime } = ctx;
-  if (!isKubernetesRuntime(runtime)) return ctx;
   const ids = listAllNodes(topology).map(({ id }) => id);
-  const markers = await Promise.all(ids.map((id) => readMarker(runtime, id)));
+  const markers = await Promise.all(ids.map((id) => readMarker(pods, id)));
   const missing = ids.filter((_, index) => markers[index] === null);
   if (missing.length === 0) return ctx;
   const sentinels = topology.sentinel.nodes;
@@ -50,8 +55,8 @@ export async function excludeUnavailablePods(ctx: Context): Promise<Context> {
 
 /** Creates the task that replaces a pod which has missed the promotion. Its init container then releases the node. */
 export function createMissedPromotionTask(
-  { topology, clock, report }: Context,
-  runtime: KubernetesRuntime,
+  { topology, runtime, clock, report }: Context,
+  pods: Pods,
 ): SupervisorTask {
   let dueAt = -Infinity;
   return {
@@ -67,9 +72,9 @@ export function createMissedPromotionTask(
         ...sentinels.filter(({ up, master }) => up && !master),
       ];
       for (const { node } of idle) {
-        if ((await readMarker(runtime, node))?.startsWith("following ") !== true) continue;
+        if ((await readMarker(pods, node))?.startsWith("following ") !== true) continue;
         report(`replacing the pod of ${node}, which has missed the promotion`, { node });
-        await runtime.pods.replace(node);
+        await pods.replace(node);
       }
     },
   };
