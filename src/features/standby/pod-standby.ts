@@ -13,7 +13,7 @@ import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
 import { describeDataReplacement, selectUpMode } from "./plan-standby-up.ts";
 import { resolveSourceName } from "./source-archive.ts";
-import { standbyExecutors, waitForFeeder } from "./standby-executors.ts";
+import { standbyExecutors, waitUntilCaughtUp } from "./standby-executors.ts";
 import type { StandbyProblem } from "./standby-problem.ts";
 
 /** How often the supervisor retries, in ms. Each attempt lists the backup store. */
@@ -125,10 +125,9 @@ export const followInPodOperation: Operation<
   },
   run: async (ctx, _, { record }) => {
     if (record !== null) await recordStandby(ctx, record);
-    const since = ctx.clock.now();
     const stored = await ctx.runtime.store.read(STANDBY_RECORD);
     if (stored?.phase !== "following") return { standby: null };
-    await waitForFeeder(ctx, ({ at, isCaughtUp }) => at > since && isCaughtUp);
+    await waitUntilCaughtUp(ctx);
     return { standby: stored.source };
   },
 };

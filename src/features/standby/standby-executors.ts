@@ -75,6 +75,12 @@ export async function waitForFeeder(
   await pollUntil(check, { timeoutMs: Infinity, intervalMs: 100 });
 }
 
+/** Waits for a new report in which the standby has the whole archive. Throws as `waitForFeeder` does. */
+export function waitUntilCaughtUp(ctx: Context): Promise<void> {
+  const since = ctx.clock.now();
+  return waitForFeeder(ctx, ({ at, isCaughtUp, problem }) => at > since && isCaughtUp && problem === null);
+}
+
 /** Makes a node the master. Repeating it changes nothing. */
 async function detachStandby(
   ctx: Context,

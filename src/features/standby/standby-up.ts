@@ -13,7 +13,7 @@ import { getStartupSteps, getUpSteps, summarizeUp, upOperation, type UpOptions }
 import { planStopNodes } from "../restore/plan-restore.ts";
 import { describeDataReplacement, planStandbyStart, selectUpMode } from "./plan-standby-up.ts";
 import { resolveSourceName } from "./source-archive.ts";
-import { standbyExecutors, waitForFeeder } from "./standby-executors.ts";
+import { standbyExecutors, waitUntilCaughtUp } from "./standby-executors.ts";
 
 /** Starts a standby, and first turns the cluster into one if `standby.of` is new. */
 export const standbyUpOperation: typeof upOperation = {
@@ -60,9 +60,7 @@ export const standbyUpOperation: typeof upOperation = {
       return [...conversion, ...start];
     });
     // Without the lease, so that `down` and `promote` can run during a long first load.
-    const since = ctx.clock.now();
-    if (request.supervisor)
-      await waitForFeeder(ctx, ({ at, isCaughtUp, problem }) => at > since && isCaughtUp && problem === null);
+    if (request.supervisor) await waitUntilCaughtUp(ctx);
     return summarizeUp(ctx, steps, startedAt);
   },
 };
