@@ -153,7 +153,7 @@ async function assertAllowedOnStandby(
 ): Promise<void> {
   const isPartOfDown = options.beforeScaleDown === true;
   if (isPartOfDown || !existsSync(join(topology.stateDir, "standby.json"))) return;
-  const { assertRunsOnStandby } = await import("../features/standby/allowed-commands.ts");
+  const { assertRunsOnStandby } = await import("./standby-commands.ts");
   assertRunsOnStandby(usage.replace(/ [<[].*/, ""), topology);
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { STANDBY_COMMANDS } from "../features/standby/allowed-commands.ts";
+import { STANDBY_COMMANDS } from "./standby-commands.ts";
 import { COMMANDS } from "./commands.ts";
 
 it("allows only commands that exist on a standby", () => {

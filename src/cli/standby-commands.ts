@@ -1,8 +1,8 @@
-import { createRefusalError, tryOrNull } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
-import type { Topology } from "../../config/topology.ts";
-import { readStateRecord } from "../../runtimes/control-plane/file-store.ts";
-import { STANDBY_RECORD } from "../../state/standby-records.ts";
+import { createRefusalError, tryOrNull } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
+import type { Topology } from "../config/topology.ts";
+import { readStateRecord } from "../runtimes/control-plane/file-store.ts";
+import { STANDBY_RECORD } from "../state/standby-records.ts";
 
 /** The commands that need no master, and change neither the data nor the backup store. A new command is refused until it is listed. */
 export const STANDBY_COMMANDS: readonly string[] = [
