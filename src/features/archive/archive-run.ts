@@ -1,5 +1,5 @@
 import { pollUntil } from "../../base/clock.ts";
-import { VedetteError } from "../../base/errors.ts";
+import { classifyError, VedetteError } from "../../base/errors.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../base/remedy.ts";
 import type { Lock } from "../../state/cluster-store.ts";
 import type { Context } from "../../engine/context.ts";
@@ -52,10 +52,13 @@ export async function withArchiveLock<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   const { store } = ctx.runtime;
+  // On Linux hosts, only the error shows a lock that this host has released before the others.
+  const isHeld = async (error: unknown): Promise<boolean> =>
+    classifyError(error) === "LEASE_HELD" || store.isLocked("archive");
   const tryAcquire = (): Promise<Lock | null> =>
     store
       .acquireLock("archive")
-      .catch(async () => ((await store.isLocked("archive")) ? null : store.acquireLock("archive")));
+      .catch(async (error: unknown) => ((await isHeld(error)) ? null : store.acquireLock("archive")));
   let lock = await tryAcquire();
   if (lock === null) {
     ctx.report("waiting for the archive run that is in progress");
