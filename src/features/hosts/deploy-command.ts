@@ -68,7 +68,9 @@ import { listAutomaticRebootWarnings } from "../../cluster/automatic-reboots.ts"
 import { findConfiguredMemoryShortage } from "../../cluster/host-memory.ts";
 import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/additional-passwords.ts";
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
-import { runUpOnHostWithCredentials } from "./send-credentials.ts";
+import { readClusterId, runUpOnHostWithCredentials } from "./send-credentials.ts";
+import { createHostTransferTarget } from "./host-transfers.ts";
+import { assertNotOwnStandby } from "./own-standby.ts";
 import { checkDowngrade } from "./deployed-build.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
@@ -241,6 +243,10 @@ async function requirePreflight(
       `checking the hosts of ${topology.name} failed`,
       problems,
       connectionProblems.length > 0 ? advice : null,
+    );
+  for (const { session, deployed } of preflight.hosts)
+    await assertNotOwnStandby(topology, deployed, () =>
+      readClusterId(createHostTransferTarget(invocation, session), topology.stateDir),
     );
   return preflight;
 }

@@ -51,10 +51,18 @@ export async function hasClusterId(
   stateDir: string,
   id: string,
 ): Promise<boolean> {
+  return (await readClusterId(host, stateDir)) === id;
+}
+
+/** Returns the cluster ID in a host's state directory, or null if it has none. */
+export async function readClusterId(
+  host: Pick<TransferTarget, "run">,
+  stateDir: string,
+): Promise<string | null> {
   const file = getRecordFile(stateDir, CLUSTER_ID_RECORD.name);
   // The command fails on a new host, which lacks the file or Vedette's user.
   const text = await host.run("reading the cluster's ID", ["cat", file]).catch(() => "");
-  return text.includes(JSON.stringify(id));
+  return /"id":\s*"([^"]+)"/.exec(text)?.[1] ?? null;
 }
 
 /** Runs `up` on a host with the credentials, which go through a private file that is deleted when the command exits. */
