@@ -1,6 +1,10 @@
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster, FIXTURE_NOW } from "../../../../test/support/cluster-builder.ts";
+import {
+  buildDefaultCluster,
+  buildStandbyCluster,
+  FIXTURE_NOW,
+} from "../../../../test/support/cluster-builder.ts";
 import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
 import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
@@ -224,5 +228,16 @@ describe("security checks when the configuration file has security: on", () => {
     });
     const getResult = (name: string) => items.find(({ item }) => item === name)?.result;
     expect([getResult("authentication"), getResult("encryption")]).toEqual(results);
+  });
+
+  it("does not expect the Sentinels of a standby to respond", () => {
+    const nodes = secure.access.nodes.filter(({ node }) => !node.includes("sentinel"));
+    const items = evaluateProductionChecklist({
+      topology,
+      snapshot: buildStandbyCluster().snapshot,
+      diagnostics: { ...secure, access: { ...secure.access, nodes } },
+      lastFailoverTest: null,
+    });
+    expect(items.slice(0, 2).map(({ result }) => result)).toEqual(["pass", "pass"]);
   });
 });

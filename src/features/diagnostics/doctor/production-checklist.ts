@@ -138,10 +138,15 @@ function getSecurityDriftAdvice({ runtime }: Topology): Advice {
 
 /**
  * Fails a security check if any node did not reply, because that node could not be verified. Returns null if
- * all replied.
+ * all replied. The Sentinels of a standby do not run.
  */
-function failIfUnanswered({ topology, diagnostics: { access } }: ChecklistInputs): ChecklistResult | null {
-  const unanswered = listAllNodes(topology)
+function failIfUnanswered({
+  topology,
+  snapshot,
+  diagnostics: { access },
+}: ChecklistInputs): ChecklistResult | null {
+  const expected = snapshot.standby === undefined ? listAllNodes(topology) : topology.redis.nodes;
+  const unanswered = expected
     .map(({ id }) => id)
     .filter((id) => !access.nodes.some(({ node }) => node === id));
   if (unanswered.length === 0) return null;
