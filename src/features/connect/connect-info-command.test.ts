@@ -36,6 +36,9 @@ describe("vedette connect-info output", () => {
 
   it("warns about unreachable Sentinels and addresses", () => {
     expect(getConnectInfoWarnings(info)).toEqual([]);
+    expect(getConnectInfoWarnings({ ...info, reachableSentinels: 0 }, null, true)).toEqual([
+      expect.stringContaining("is a standby, so its Sentinels start only with `vedette promote`"),
+    ]);
     expect(getConnectInfoWarnings({ ...info, reachableSentinels: 0 })).toEqual([
       expect.stringMatching(/no Sentinel.*vedette up/),
     ]);

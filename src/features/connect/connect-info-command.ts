@@ -2,6 +2,7 @@ import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { START_PROCESSES, vedette } from "../../base/remedy.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
+import { STANDBY_RECORD } from "../../state/standby-records.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
@@ -29,9 +30,11 @@ export async function runConnectInfoCommand({ io, options }: Invocation): Promis
   }
   const drift = await ctx.runtime.stateDirectory.describeAddressDrift();
   const advice = ctx.runtime.stateDirectory.adviseOnChangedDefaults() ?? APPLY_BY_RESTART_ADVICE;
+  const standby = await ctx.runtime.store.read(STANDBY_RECORD).catch(() => null);
+  const isStandby = standby !== null && standby.phase !== "promoted";
   const notes =
     drift === null
-      ? getConnectInfoWarnings(info, ctx.topology.localHost)
+      ? getConnectInfoWarnings(info, ctx.topology.localHost, isStandby)
       : [`these settings are not in effect yet: ${drift}; ${formatAdvice(advice)}`];
   // Notes go to stderr, because the code on stdout may be redirected to a file.
   for (const note of notes) io.log(note);
@@ -124,7 +127,12 @@ function listProxyRows({ write, read, virtualIp, hosts }: NonNullable<ConnectInf
 export function getConnectInfoWarnings(
   { reachableSentinels, unreachable, cluster }: ConnectInfo,
   localHost: string | null = null,
+  isStandby = false,
 ): string[] {
+  if (isStandby)
+    return [
+      `${cluster.name} is a standby, so its Sentinels start only with ${formatAdvice(vedette`promote`)}`,
+    ];
   const total = cluster.sentinels.length;
   if (reachableSentinels === 0)
     return [
