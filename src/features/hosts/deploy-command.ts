@@ -1,10 +1,10 @@
 import type { JsonHeader } from "../../base/json-header.ts";
-import { UsageError } from "../../base/errors.ts";
+import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
 import { listCriticalFailureDomains } from "../../config/rules/zone-rules.ts";
-import { createImpactConfirmationPrompt } from "../../engine/operation.ts";
+import { createImpactConfirmationPrompt, type ConfirmationPrompt } from "../../engine/operation.ts";
 import { confirmAction, printJson } from "../../terminal/io.ts";
 import { parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { runOnHost } from "./forward-command.ts";
@@ -70,7 +70,7 @@ import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/ad
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
 import { readClusterId, runUpOnHostWithCredentials } from "./send-credentials.ts";
 import { createHostTransferTarget } from "./host-transfers.ts";
-import { assertNotOwnStandby } from "./own-standby.ts";
+import { checkStandbyConversion } from "./standby-conversion.ts";
 import { checkDowngrade } from "./deployed-build.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
@@ -108,13 +108,17 @@ export async function runDeployingCommand(
     describeComparison(comparison).forEach(report);
     if (!(await confirmUndoneChanges(invocation, preflight, comparison))) return 1;
     assertCommandCanApply(invocation, preflight, command);
+    const conversion = await findConversionPrompt(invocation, preflight, command);
     for (const warning of listHostWarnings(preflight)) report(`warning: ${warning}`);
     const removal = await planHostRemoval(invocation, preflight);
     // A host can test the configuration only with this version of Vedette.
     const needsBuild = listClusterMembers(preflight.hosts).some(({ plan }) => plan.needsBuild);
     if (!needsBuild) await validateOnHost(preflight);
+    if (conversion !== null && !(await confirmAction(io, options.yes === true, conversion, topology.name)))
+      return 1;
     const answers = await confirmCommand(invocation, preflight, command);
     if (typeof answers === "number") return answers;
+    if (conversion !== null && !answers.includes("--yes")) answers.push("--yes");
     if (!(await confirmS3Credentials(invocation, preflight))) return 1;
     if (!(await confirmHostRemoval(invocation, removal))) return 1;
     const session = selectSession(preflight);
@@ -159,6 +163,27 @@ export function listHostWarnings({ deployment, hosts }: Preflight): string[] {
     return shortage === null ? [] : `on host ${name}: ${shortage.message}; ${formatAdvice(shortage.advice)}`;
   });
   return [...critical, ...listAutomaticRebootWarnings(hosts), ...shortages];
+}
+
+/** Returns the question about a new `standby.of`. Throws unless the command is `up`, because no other one applies it. */
+async function findConversionPrompt(
+  invocation: WorkstationInvocation,
+  { hosts }: Preflight,
+  { isUp }: DeployingCommand,
+): Promise<ConfirmationPrompt | null> {
+  const { topology } = invocation;
+  const prompt = await checkStandbyConversion(
+    topology,
+    hosts.map(({ session, deployed }) => ({
+      deployed,
+      readClusterId: () => readClusterId(createHostTransferTarget(invocation, session), topology.stateDir),
+    })),
+  );
+  if (prompt === null || isUp === true) return prompt;
+  throw createRefusalError(
+    `deploying vedette.yaml: it changes standby.of, which only ${formatAdvice(vedette`up`)} can apply`,
+    advise`run ${vedette`up`}`,
+  );
 }
 
 function selectsBinaries({ options }: WorkstationInvocation): boolean {
@@ -243,10 +268,6 @@ async function requirePreflight(
       `checking the hosts of ${topology.name} failed`,
       problems,
       connectionProblems.length > 0 ? advice : null,
-    );
-  for (const { session, deployed } of preflight.hosts)
-    await assertNotOwnStandby(topology, deployed, () =>
-      readClusterId(createHostTransferTarget(invocation, session), topology.stateDir),
     );
   return preflight;
 }
@@ -380,6 +401,7 @@ async function showPlan(
   const risks = (await listDeploymentRisks(preflight)).map(({ text }) => text);
   const costs = [
     downgrade,
+    (await findConversionPrompt(invocation, preflight, command))?.text ?? null,
     ...removalCosts,
     ...listHostWarnings(preflight),
     s3Warning,
