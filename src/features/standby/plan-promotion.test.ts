@@ -1,8 +1,14 @@
 import { describe, expect, it } from "vitest";
 import { buildStandbyCluster, FIXTURE_NOW, PARKED_STATUS } from "../../../test/support/cluster-builder.ts";
+import { buildHostsSnapshot } from "../../../test/support/hosts-snapshot.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import type { SentinelOnDiskState } from "../../runtimes/interface/node-records.ts";
-import { describeLiveSource, planPromotion, selectPromotedNode } from "./plan-promotion.ts";
+import {
+  describeLiveSource,
+  planLatePromotion,
+  planPromotion,
+  selectPromotedNode,
+} from "./plan-promotion.ts";
 
 describe("whether the source still runs", () => {
   const check = (silentMs: number, { isFinal = false, heartbeat = null as number | null } = {}) => {
@@ -93,4 +99,22 @@ describe("the steps of a promotion", () => {
       "start redis-2",
     ]);
   });
+});
+
+it("completes a promotion only on a host whose node is still parked", () => {
+  const { topology, snapshot } = buildHostsSnapshot();
+  const promotion = { node: "redis-a", epoch: 1, completeUntil: null, lastWriteAt: null };
+  const record = { of: "shop", source: "shop-1a2b3c4d", phase: "promoted", promotion } as const;
+  const onDisk = { redis: [], sentinels: [] };
+  expect(planLatePromotion(topology, record, { snapshot, onDisk })).toEqual([]);
+
+  const nodes = snapshot.nodes.map((each) =>
+    each.node === "redis-c" ? { ...each, ...PARKED_STATUS } : each,
+  );
+  expect(planLatePromotion(topology, record, { snapshot: { ...snapshot, nodes }, onDisk })).toMatchObject([
+    { do: "stop", node: "redis-sentinel-c" },
+    { do: "mark-standby", nodes: ["redis-sentinel-c", "redis-c"], marker: { state: "promoted" } },
+    { do: "set-initial-master", node: "redis-sentinel-c", initialMaster: { epoch: 1 } },
+    { do: "stop", node: "redis-c" },
+  ]);
 });

@@ -168,3 +168,37 @@ export function planPromotion(
     { do: "set-down-after" },
   ];
 }
+
+/**
+ * Plans the promotion's steps for the hosts that were excluded from it, whose markers keep their nodes out of the cluster.
+ * It leaves those nodes stopped, for an ordinary `up` to start.
+ */
+export function planLatePromotion(
+  topology: Topology,
+  { of, promotion }: StandbyRecord,
+  { snapshot, onDisk }: { snapshot: Snapshot; onDisk: ClusterOnDiskState },
+): Step[] {
+  const master = topology.redis.nodes.find(({ id }) => id === promotion?.node) ?? topology.redis.nodes[0];
+  const epoch = promotion?.epoch ?? 0;
+  const initialMaster = { master: { host: master.host, port: master.port }, epoch };
+  return topology.sentinel.nodes.flatMap(({ id, hostName }): Step[] => {
+    if (snapshot.excludedNodes?.has(id) === true) return [];
+    if (onDisk.sentinels.some((each) => each.node === id && each.epoch >= epoch)) return [];
+    const node = topology.redis.nodes.find((each) => each.hostName === hostName)?.id;
+    const hasMarker =
+      node === undefined
+        ? snapshot.sentinels.some((each) => each.node === id && each.state === "up" && each.master === null)
+        : snapshot.nodes.some((each) => each.node === node && each.replicaOf?.port === PARKED_ADDRESS.port);
+    if (!hasMarker) return [];
+    return [
+      createStopStep(id, "kill"),
+      {
+        do: "mark-standby",
+        nodes: node === undefined ? [id] : [id, node],
+        marker: { state: "promoted", of },
+      },
+      { do: "set-initial-master", node: id, initialMaster },
+      ...(node === undefined ? [] : [createStopStep(node)]),
+    ];
+  });
+}

@@ -21,6 +21,7 @@ import { toArchiveEnd } from "./plan-position.ts";
 import {
   describeLiveSource,
   hasAppliedArchive,
+  planLatePromotion,
   planPromotion,
   selectPromotedNode,
   type Promotion,
@@ -82,6 +83,21 @@ export const promoteOperation: Operation<PromotionRequest, { source: string }, P
       return toResult(record.source, record.promotion);
     }),
 };
+
+/** Completes a promotion on the Linux hosts that were excluded from it. The caller must start their nodes. */
+export async function promoteReturnedHosts(ctx: Context): Promise<void> {
+  const plan = async (): Promise<Step[]> => {
+    const record = await ctx.runtime.store.read(STANDBY_RECORD);
+    if (record?.phase !== "promoted") return [];
+    const [snapshot, onDisk] = await Promise.all([observeCluster(ctx), ctx.runtime.nodeRecords.read()]);
+    return planLatePromotion(ctx.topology, record, { snapshot, onDisk });
+  };
+  // Usually no lease is needed. A hung supervisor may hold it until `up` has killed that supervisor.
+  if ((await plan()).length === 0) return;
+  await withLease(ctx, "up", "change", async (lease) =>
+    runSteps(ctx, "up", lease, await plan(), { executors: standbyExecutors, isPartial: true }),
+  );
+}
 
 async function requireRecord({ topology, runtime }: Context): Promise<StandbyRecord> {
   const record = await runtime.store.read(STANDBY_RECORD);

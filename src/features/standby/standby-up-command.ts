@@ -21,21 +21,24 @@ export function runUpOrStandbyCommand(invocation: Invocation): Promise<number> {
           operation: (await import("./standby-up.ts")).standbyUpOperation,
           render: renderStandbySummary,
         };
-      return {
-        operation: record !== null && topology.standby === null ? upAfterPromotionOperation : upOperation,
-      };
+      return { operation: record === null ? upOperation : upAfterPromotionOperation };
     }),
   );
 }
 
-/** Forgets the promotion once the file has no `standby`, so that adding it again makes the cluster a standby again. */
+/**
+ * Completes the promotion on the hosts that have missed it. Forgets the promotion once the file has no `standby`, so that adding
+ * it again makes the cluster a standby again.
+ */
 const upAfterPromotionOperation: typeof upOperation = {
   ...upOperation,
   run: async (ctx, ...args) => {
-    const { store } = ctx.runtime;
-    await withLease(ctx, "up", "change", () =>
-      store.update(STANDBY_RECORD, (record) => (record?.phase === "promoted" ? null : record)),
-    );
+    const { topology, runtime } = ctx;
+    if (topology.runtime === "hosts") await (await import("./promote.ts")).promoteReturnedHosts(ctx);
+    if (topology.standby === null && !(await runtime.nodes.inspect()).some(({ isExcluded }) => isExcluded))
+      await withLease(ctx, "up", "change", () =>
+        runtime.store.update(STANDBY_RECORD, (record) => (record?.phase === "promoted" ? null : record)),
+      );
     return upOperation.run(ctx, ...args);
   },
 };
