@@ -105,7 +105,7 @@ it("completes a promotion only on a host whose node is still parked", () => {
   const { topology, snapshot } = buildHostsSnapshot();
   const promotion = { node: "redis-a", epoch: 1, completeUntil: null, lastWriteAt: null };
   const record = { of: "shop", source: "shop-1a2b3c4d", phase: "promoted", promotion } as const;
-  const onDisk = { redis: [], sentinels: [] };
+  const onDisk = { redis: [], sentinels: [], positions: null };
   expect(planLatePromotion(topology, record, { snapshot, onDisk })).toEqual([]);
 
   const nodes = snapshot.nodes.map((each) =>

@@ -187,7 +187,7 @@ export function planLatePromotion(
     const node = topology.redis.nodes.find((each) => each.hostName === hostName)?.id;
     const hasMarker =
       node === undefined
-        ? snapshot.sentinels.some((each) => each.node === id && each.state === "up" && each.master === null)
+        ? snapshot.sentinels.some((each) => each.node === id && each.up && each.master === null)
         : snapshot.nodes.some((each) => each.node === node && each.replicaOf?.port === PARKED_ADDRESS.port);
     if (!hasMarker) return [];
     return [
