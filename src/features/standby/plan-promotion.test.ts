@@ -2,12 +2,13 @@ import { describe, expect, it } from "vitest";
 import { buildStandbyCluster, FIXTURE_NOW, PARKED_STATUS } from "../../../test/support/cluster-builder.ts";
 import { buildHostsSnapshot } from "../../../test/support/hosts-snapshot.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
-import type { SentinelOnDiskState } from "../../runtimes/interface/node-records.ts";
+import type { ClusterOnDiskState, SentinelOnDiskState } from "../../runtimes/interface/node-records.ts";
 import {
   describeLiveSource,
   planLatePromotion,
   planPromotion,
   selectPromotedNode,
+  selectResumedPhase,
 } from "./plan-promotion.ts";
 
 describe("whether the source still runs", () => {
@@ -117,4 +118,15 @@ it("completes a promotion only on a host whose node is still parked", () => {
     { do: "set-initial-master", node: "redis-sentinel-c", initialMaster: { epoch: 1 } },
     { do: "stop", node: "redis-c" },
   ]);
+});
+
+it.each([
+  [0, 3, "detaching"],
+  [0, 4, "starting"],
+  [null, 3, "starting"],
+])("resumes a promotion whose master replicates from port %s at epoch %i with %s", (port, epoch, phase) => {
+  const promotion = { node: "a", epoch: 3, completeUntil: null, lastWriteAt: null };
+  const redis = [{ node: "a", replicaOf: port === null ? null : { host: "127.0.0.1", port } }];
+  const onDisk = { redis, sentinels: [{ epoch }] } as ClusterOnDiskState;
+  expect(selectResumedPhase({ of: "s", source: "s", phase: "starting", promotion }, onDisk)).toBe(phase);
 });

@@ -103,6 +103,21 @@ export function selectPromotedNode(topology: Topology, snapshot: Snapshot): Omit
 }
 
 /**
+ * Returns the phase with which an interrupted promotion continues. If its master has restarted with the marker, that node is
+ * parked, and must be detached again unless the Sentinels have replaced it.
+ */
+export function selectResumedPhase(
+  { phase, promotion }: StandbyRecord,
+  { redis, sentinels }: ClusterOnDiskState,
+): StandbyRecord["phase"] {
+  if (phase !== "starting" || promotion === undefined) return phase;
+  const isParked = redis.some(
+    ({ node, replicaOf }) => node === promotion.node && replicaOf?.port === PARKED_ADDRESS.port,
+  );
+  return isParked && sentinels.every(({ epoch }) => epoch <= promotion.epoch) ? "detaching" : phase;
+}
+
+/**
  * Plans the rest of a promotion whose node is chosen. The markers stay until that node is a master, so a node that restarts
  * before then keeps its data. From then on, it waits for the Sentinels like any other.
  */
@@ -137,7 +152,7 @@ export function planPromotion(
   const nodes = listAllNodes(topology)
     .map(({ id }) => id)
     .filter(isIncluded);
-  // A node that has started with its marker since the detaching is parked. Only a safe start may give it its role again.
+  // A replica that has started with its marker since the detaching is parked. A safe start gives it its master.
   const resumed = record.phase === "starting" ? snapshot.nodes.filter((each) => isIncluded(each.node)) : [];
   const parked = resumed.filter(({ replicaOf }) => replicaOf?.port === PARKED_ADDRESS.port);
   const started = [...sentinels, ...resumed.map((each) => each.node)];

@@ -24,6 +24,7 @@ import {
   planLatePromotion,
   planPromotion,
   selectPromotedNode,
+  selectResumedPhase,
   type Promotion,
 } from "./plan-promotion.ts";
 import { openSourceStore, SourceArchive } from "./source-archive.ts";
@@ -67,10 +68,14 @@ export const promoteOperation: Operation<PromotionRequest, { source: string }, P
   },
   run: (ctx, request, _, signal) =>
     withLease(ctx, "promote", "change", async (lease) => {
-      const stored = await requireRecord(ctx);
-      if (stored.phase === "promoted" && stored.promotion !== undefined)
-        return toResult(stored.source, stored.promotion);
+      const last = await requireRecord(ctx);
+      if (last.phase === "promoted" && last.promotion !== undefined)
+        return toResult(last.source, last.promotion);
       await assertHostsAvailable(ctx, `promoting ${ctx.topology.name}`);
+      const stored =
+        last.phase === "starting"
+          ? { ...last, phase: selectResumedPhase(last, await ctx.runtime.nodeRecords.read()) }
+          : last;
       if (stored.phase !== "starting") await startMissingProcesses(ctx, lease);
       if (stored.phase === "following") await applyRestOfArchive(ctx, lease, stored, request);
       const record = await stopFeeder(ctx, stored, request, signal);
