@@ -151,8 +151,10 @@ async function assertAllowedOnStandby(
   options: CliOptions,
   topology: Topology,
 ): Promise<void> {
-  const isPartOfDown = options.beforeScaleDown === true;
-  if (isPartOfDown || !existsSync(join(topology.stateDir, "standby.json"))) return;
+  // `restore --inspect` changes no cluster, and is the way to read a standby's safety copies.
+  const isExempt =
+    options.beforeScaleDown === true || (options.inspect === true && usage.startsWith("restore"));
+  if (isExempt || !existsSync(join(topology.stateDir, "standby.json"))) return;
   const { assertRunsOnStandby } = await import("./standby-commands.ts");
   assertRunsOnStandby(usage.replace(/ [<[].*/, ""), topology);
 }

@@ -1,5 +1,6 @@
-import { UsageError } from "../../base/errors.ts";
+import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
+import { STANDBY_PROBLEM_ADVICE } from "../../cluster/checks/standby-checks.ts";
 import type { StandbyRecord } from "../../cluster/standby-status.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -12,7 +13,7 @@ import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { getStartupSteps, getUpSteps, summarizeUp, upOperation, type UpOptions } from "../lifecycle/up.ts";
 import { planStopNodes } from "../restore/plan-restore.ts";
 import { describeDataReplacement, planStandbyStart, selectUpMode } from "./plan-standby-up.ts";
-import { resolveSourceName } from "./source-archive.ts";
+import { openSourceStore, resolveSourceName, SourceArchive } from "./source-archive.ts";
 import { standbyExecutors, waitUntilCaughtUp } from "./standby-executors.ts";
 
 /** Starts a standby, and first turns the cluster into one if `standby.of` is new. */
@@ -24,9 +25,10 @@ export const standbyUpOperation: typeof upOperation = {
       throw new UsageError(`starting cluster ${name}: a standby has no master to force`, {
         next: advise`omit --force-master; to make it accept writes, run ${vedette`promote`}`,
       });
-    readAgeIdentities(ctx.topology); // The feeder would only exit.
+    const hasKey = readAgeIdentities(ctx.topology).length > 0;
     const { question } = await upOperation.propose(ctx, request, false);
     const record = await getNextRecord(ctx);
+    if (record.phase === "converting" && !hasKey) await assertNotEncrypted(ctx, record.source);
     const loss = record.phase === "converting" ? await describeConversion(ctx, record) : null;
     const prompt: ConfirmationPrompt | null =
       loss === null ? question : { text: [loss, question?.text ?? []].flat().join(" "), answer: "name" };
@@ -64,6 +66,17 @@ export const standbyUpOperation: typeof upOperation = {
     return summarizeUp(ctx, steps, startedAt);
   },
 };
+
+/** The feeder would report a missing key only after the conversion has stopped the cluster. */
+async function assertNotEncrypted(ctx: Context, source: string): Promise<void> {
+  const archive = new SourceArchive(await openSourceStore(ctx), source, new AbortController().signal);
+  const latest = await archive.refresh(true).catch(() => null); // The feeder reports any other problem.
+  if (latest?.encryption == null) return;
+  throw createRefusalError(
+    `making ${ctx.topology.name} a standby: the archive of ${source} is encrypted`,
+    STANDBY_PROBLEM_ADVICE.key,
+  );
+}
 
 function findRecord(steps: readonly Step[]): StandbyRecord | null {
   return steps.find((step) => step.do === "record-standby")?.record ?? null;

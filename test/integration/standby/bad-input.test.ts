@@ -113,6 +113,10 @@ it("loads nothing with a wrong key or too little memory, and continues once the 
     backup: ", identityFile: key.txt",
     config: ", maxmemory: 20mb, maxmemory-policy: allkeys-lru",
   });
+  editConfig(standby, (yaml) => yaml.replace("identityFile: key.txt", "compression: gzip"));
+  expect((await runVedetteAsync(standby.dir, "up")).err).toMatch(/is encrypted; nothing was changed/);
+
+  editConfig(standby, (yaml) => yaml.replace("compression: gzip", "identityFile: key.txt"));
   writeFileSync(join(standby.dir, "key.txt"), `${await generateIdentity()}\n`, { mode: 0o600 });
   const wrongKey = await runVedetteAsync(standby.dir, "up");
   expect([wrongKey.code, wrongKey.err]).toEqual([1, expect.stringContaining("backup.identityFile")]);
