@@ -43,8 +43,10 @@ async function measureStandby(
 ): Promise<Measurement[]> {
   const s3 = `{ url: "s3://${BUCKET}/${name}", endpoint: "${endpoint}" }`;
   const yaml = `${PRODUCTION_YAML}backup: { pointInTime: true, s3: ${s3}, cacheDatabases: [${DATABASES.page}] }\n`;
+  // Both sites share this machine, so a full resync is slow, and needs a large buffer.
+  const config = { maxmemory: "0", "client-output-buffer-limit": "replica 1gb 1gb 60" };
   const createSite = (more: string): Promise<ManagedCluster> =>
-    ManagedCluster.create(bench.cleanup, { maxmemory: "0" }, yaml + more, 2);
+    ManagedCluster.create(bench.cleanup, config, yaml + more, 1);
   const source = await startWorkload(bench, shape, `${yaml}name: ${name}\n`);
   await source.cluster.runCommand("backup", "archive");
   const standby = await createSite(`name: standby\nstandby: { of: ${name} }\n`);
@@ -53,6 +55,7 @@ async function measureStandby(
 
   const { lags, writtenMb } = await sampleLag(bench, source, standby);
   const feederMb = await readFeederPeakMb(standby);
+  bench.log(`longest lag: ${Math.max(...lags)} ms; feeder: ${Math.round(feederMb)} MB`);
   await source.clients.stop();
   await source.cluster.runCommand("down");
   // After the loss of a site, the standby has the time in which the archive falls silent.
@@ -66,6 +69,7 @@ async function measureStandby(
   const restore = ["restore", "--to-time", "latest", "--from-cluster", name, "--yes"];
   const restoreMs = await timeFirstWrite(replacement, ...restore);
   await replacement.destroy();
+  bench.log(`promote: ${Math.round(promoteMs)} ms; restore: ${Math.round(restoreMs)} ms`);
 
   const size = `${shape.fillBytes / BYTES_PER_MB} MB`;
   const rate = `${(writtenMb / (bench.workloadMs / 1000)).toFixed(1)} MB/s`;

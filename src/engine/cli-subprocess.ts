@@ -33,11 +33,16 @@ export function spawnSupervisedCommand(
   logFile: string,
   command: readonly string[],
   io: "ignore" | "pipe",
+  nodeOptions: readonly string[] = [],
 ): ChildProcess {
   const logFd = openLogFile(logFile, "w");
   const stdio = [io, io, logFd] satisfies StdioOptions;
   const options = { cwd: topology.baseDir, stdio, env: { ...process.env, VEDETTE_VIA: "supervisor" } };
-  const child = spawnDetached(process.execPath, buildCliArgs(topology, command), options);
+  const child = spawnDetached(
+    process.execPath,
+    [...nodeOptions, ...buildCliArgs(topology, command)],
+    options,
+  );
   closeSync(logFd);
   return child;
 }

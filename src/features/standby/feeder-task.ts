@@ -13,6 +13,9 @@ const UNRESPONSIVE_GRACE_MS = 30_000;
 /** How long the feeder may take to exit, in ms. If it hangs, as on the store of a lost site, its lock blocks a promotion. */
 const EXIT_TIMEOUT_MS = 10_000;
 
+/** The feeder allocates mostly buffers, which only a garbage collection frees. A small young generation makes those frequent. */
+const NODE_OPTIONS = ["--max-semi-space-size=1"];
+
 /** A supervisor task that runs the feeder while the fed node is on this host. */
 export class FeederTask implements SupervisorTask {
   readonly name = "standby";
@@ -55,7 +58,13 @@ export class FeederTask implements SupervisorTask {
 
   private start(node: NodeId): void {
     const { topology, report } = this.ctx;
-    const child = spawnSupervisedCommand(topology, this.logFile, ["feed-standby", node], "pipe");
+    const child = spawnSupervisedCommand(
+      topology,
+      this.logFile,
+      ["feed-standby", node],
+      "pipe",
+      NODE_OPTIONS,
+    );
     child.stdin?.on("error", () => {}); // The exit reports why the pipe has closed.
     if (child.stdout !== null)
       createInterface({ input: child.stdout }).on("line", (line) => report(line, { task: this.name }));
