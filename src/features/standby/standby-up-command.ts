@@ -2,6 +2,7 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { summarizeStandby } from "../../cluster/standby-summary.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { withLease } from "../../engine/context.ts";
 import { nullIfDamaged } from "../../engine/damaged-records.ts";
 import { STANDBY_RECORD } from "../../state/standby-records.ts";
@@ -36,7 +37,8 @@ const upAfterPromotionOperation: typeof upOperation = {
   ...upOperation,
   run: async (ctx, ...args) => {
     const { topology, runtime } = ctx;
-    if (topology.runtime === "hosts") await (await import("./promote.ts")).promoteReturnedHosts(ctx);
+    if (RUNTIME_TRAITS[topology.runtime].hasHostAgents)
+      await (await import("./promote.ts")).promoteReturnedHosts(ctx);
     if (topology.standby === null && !(await runtime.nodes.inspect()).some(({ isExcluded }) => isExcluded))
       await withLease(ctx, "up", "change", () =>
         runtime.store.update(STANDBY_RECORD, (record) => (record?.phase === "promoted" ? null : record)),
