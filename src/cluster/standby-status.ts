@@ -25,6 +25,8 @@ export interface SourceArchiveEnd {
   changedAt: number;
   /** The source's `backup.archiveInterval`. */
   intervalMs: number;
+  /** The `maxmemory` of the source's master; 0 for none. Absent if unknown. */
+  maxMemoryBytes?: number | undefined;
   /** True if `vedette down` has archived the source's last write. */
   isFinal: boolean;
 }

@@ -40,6 +40,7 @@ export const STANDBY_PROGRESS_RECORD: StateRecord<StandbyProgress> = {
         until: z.number(),
         changedAt: z.number(),
         intervalMs: z.number(),
+        maxMemoryBytes: z.number().optional(),
         isFinal: z.boolean(),
       })
       .nullable(),

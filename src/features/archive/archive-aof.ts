@@ -17,6 +17,7 @@ import {
   extendAofChain,
   getCurrentBase,
   getEndBeforeNextFile,
+  getSourceSettings,
   withRecordedDelays,
   type AofArchiveRunContext,
 } from "./extend-chain.ts";
@@ -392,12 +393,10 @@ async function readActiveChain(job: AofArchiveRunContext, id: string): Promise<A
  * this cluster's. A copied state directory refers to the original cluster's chain, which must not be
  * extended.
  */
-function toOwnChain(
-  { ctx, origin }: AofArchiveRunContext,
-  recorded: ArchiveChain | null,
-): ArchiveChain | null {
+function toOwnChain(job: AofArchiveRunContext, recorded: ArchiveChain | null): ArchiveChain | null {
+  const { origin } = job;
   if (recorded === null || (recorded.origin !== null && recorded.origin.id !== origin?.id)) return null;
-  return { ...recorded, origin, intervalMs: ctx.topology.backup.archiveIntervalMs };
+  return { ...recorded, origin, ...getSourceSettings(job) };
 }
 
 /** Closes the old chain, which has all of the node's files, and starts a new one from the current base. */

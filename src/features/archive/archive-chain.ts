@@ -67,7 +67,7 @@ const chainFieldsSchema = z.object({
   node: displayTextSchema,
   runId: z.string(),
   redisVersion: z.string().nullable(),
-  /** The node's `maxmemory` when the chain started; 0 for none. Absent in older manifests. */
+  /** The master's `maxmemory` at the last run; 0 for none. Absent if unknown. */
   maxMemoryBytes: countSchema.optional(),
   compression: z.enum(BACKUP_COMPRESSIONS),
   encryption: z.literal("age").nullable(),

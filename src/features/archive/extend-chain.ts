@@ -45,7 +45,7 @@ import {
 } from "./aof-status.ts";
 import { pollUntil } from "../../base/clock.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { getLocalHostIdSuffix, getMaxMemory, type RedisNode } from "../../config/topology.ts";
+import { getLocalHostIdSuffix, type RedisNode } from "../../config/topology.ts";
 import { formatTimestampedId } from "../backup/backup-manifest.ts";
 import { parseRdbCreationTime } from "../backup/verification/verify-rdb.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
@@ -285,6 +285,16 @@ function hasAofGap(before: AofStatus, aofStatus: AofStatus, node: RedisNode): bo
   );
 }
 
+/** Returns the settings that each run records for a standby. Without a master, the memory limit stays as it was recorded. */
+export function getSourceSettings({
+  ctx,
+  snapshot: { nodes, master },
+}: AofArchiveRunContext): Pick<ArchiveChain, "intervalMs" | "maxMemoryBytes"> {
+  const maxMemoryBytes = nodes.find(({ node }) => node === master?.node)?.maxMemoryBytes ?? null;
+  const intervalMs = ctx.topology.backup.archiveIntervalMs;
+  return maxMemoryBytes === null ? { intervalMs } : { intervalMs, maxMemoryBytes };
+}
+
 /** Returns the base that a node would load now. */
 export function getCurrentBase({ base, files }: AofStatus, notBefore = 0): ChainBase {
   return { base, first: files.increments[0] ?? null, notBefore };
@@ -335,8 +345,7 @@ export async function createAofChainFromBase(
       delays: [],
       unobserved: [],
       segments: [],
-      intervalMs: backup.archiveIntervalMs,
-      maxMemoryBytes: getMaxMemory(node),
+      ...getSourceSettings(job),
       ended: null,
     };
     const save = async (stored: ArchiveChain, end: number) => {

@@ -40,12 +40,20 @@ export function parseHeaderNumber(header: Buffer, field: "used-mem" | "ctime"): 
 }
 
 /**
- * Throws if data of `usedBytes` is above a node's `maxmemory` (0 for none), unless the source has no higher limit. A full cache is
- * always near its limit, and a replica is often slightly above it.
+ * Returns true if data of `usedBytes` is within a node's `maxmemory` (0 for none), or the source is known to have no higher
+ * limit. A full cache is always near its limit, and a replica is often slightly above it.
  */
+export function canHoldData(
+  usedBytes: number,
+  maxMemoryBytes: number,
+  sourceLimit: number | undefined,
+): boolean {
+  return maxMemoryBytes === 0 || Math.min(usedBytes, sourceLimit || Infinity) <= maxMemoryBytes;
+}
+
+/** Throws unless `canHoldData` accepts data of the chain. */
 export function assertFitsMemory(usedBytes: number, maxMemoryBytes: number, chain: ArchiveChain): void {
-  const sourceLimit = chain.maxMemoryBytes || Infinity;
-  if (maxMemoryBytes === 0 || usedBytes <= maxMemoryBytes || sourceLimit <= maxMemoryBytes) return;
+  if (canHoldData(usedBytes, maxMemoryBytes, chain.maxMemoryBytes)) return;
   throw new StandbyProblemError(
     "memory",
     `the source's data needs ${formatBytes(usedBytes)}, but the standby's maxmemory is ${formatBytes(maxMemoryBytes)}`,

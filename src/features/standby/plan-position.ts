@@ -65,6 +65,7 @@ export function toArchiveEnd(
     until: getChainEnd(latest) ?? latest.from,
     changedAt: previous?.archive?.mark === mark ? previous.archive.changedAt : isWatched ? now : seenAt,
     intervalMs: latest.intervalMs ?? defaultIntervalMs,
+    maxMemoryBytes: latest.maxMemoryBytes,
     isFinal: latest.isFinal === true && latest.ended === null,
   };
 }

@@ -65,6 +65,23 @@ describe("selecting the node to promote", () => {
       lastWriteAt: null,
     });
   });
+
+  it.each([
+    [undefined, "allkeys-lru", true],
+    [200, "allkeys-lru", true],
+    [100, "allkeys-lru", false],
+    [200, "noeviction", false],
+  ])(
+    "refuses a node above its maxmemory of 100 while the store fails, if the source's is %s and the policy %s: %s",
+    (maxMemoryBytes, evictionPolicy, isRefused) => {
+      const { topology, snapshot } = buildStandbyCluster({ problem: { kind: "store", message: "timeout" } });
+      Object.assign(snapshot.standby!.progress!.archive!, { maxMemoryBytes });
+      for (const node of snapshot.nodes)
+        Object.assign(node, { memoryBytes: 101, maxMemoryBytes: 100, evictionPolicy });
+      const promotion = expect(() => selectPromotedNode(topology, snapshot));
+      (isRefused ? promotion : promotion.not).toThrow("would evict keys");
+    },
+  );
 });
 
 describe("the steps of a promotion", () => {

@@ -17,6 +17,7 @@ import { listAllNodes, type NodeId, type Topology } from "../../config/topology.
 import { createStopStep, SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
+import { canHoldData } from "./plan-capacity.ts";
 
 export type Promotion = NonNullable<StandbyRecord["promotion"]>;
 
@@ -89,10 +90,10 @@ export function selectPromotedNode(topology: Topology, snapshot: Snapshot): Omit
       advise`run ${vedette`up`}, then ${vedette`status`}`,
     );
   const { status, position } = best;
-  const excessBytes = (status.memoryBytes ?? 0) - (status.maxMemoryBytes ?? 0);
-  if (progress?.problem?.kind === "memory" && canEvictKeys(status) && excessBytes > 0)
+  const [usedBytes, limit] = [status.memoryBytes ?? Infinity, status.maxMemoryBytes ?? 0];
+  if (canEvictKeys(status) && !canHoldData(usedBytes, limit, progress?.archive?.maxMemoryBytes))
     throw createRefusalError(
-      `${action}: ${status.node} would evict ${formatBytes(excessBytes)} of keys`,
+      `${action}: ${status.node} would evict keys, because it has more than its maxmemory of ${formatBytes(limit)}`,
       advise`give the standby the source's maxmemory, and run ${vedette`up`}`,
     );
   return {

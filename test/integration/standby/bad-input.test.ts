@@ -134,6 +134,25 @@ it("loads nothing with a wrong key or too little memory, and continues once the 
   await waitForSameData(site.cluster, standby);
 }, 240_000);
 
+it("evicts nothing after the source has raised its maxmemory within a chain", async () => {
+  const options = { config: ", maxmemory: 20mb, maxmemory-policy: allkeys-lru" };
+  const site = await SourceSite.start(options);
+  const standby = await site.startStandby(options);
+  editConfig(site.cluster, (yaml) => yaml.replace("20mb", "256mb"));
+  await runAt(site.cluster, "up", "--yes");
+  const fill = "for i = 1, 30 do redis.call('SETRANGE', 'k' .. i, 1000000, 'x') end";
+  await callMaster(site.cluster, "EVAL", fill, "0");
+  await waitForProblem(standby, "memory");
+  expect(await site.listChains()).toHaveLength(1);
+  const refused = await runVedetteAsync(standby.dir, "promote", "--yes", "--force");
+  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("would evict keys")]);
+
+  editConfig(standby, (yaml) => yaml.replace("20mb", "256mb"));
+  await runAt(standby, "up");
+  await runAt(standby, "promote", "--yes", "--force");
+  expect(await callMaster(standby, "DBSIZE")).toBe(30);
+}, 180_000);
+
 it("refuses an unknown source, and a file that no longer has its standby section", async () => {
   const site = await SourceSite.start();
   const standby = await site.createStandby();
