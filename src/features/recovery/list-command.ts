@@ -134,7 +134,9 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         renderForeignBackupsSection(foreignBackups, now) +
         renderRestorableTimeRanges(owner, otherChains, "in the archives of other clusters") +
         renderArchiveCheck(check) +
-        (safetyCopies === null ? "" : renderSafetyCopiesSection(safetyCopies, now, io.colors)) +
+        (safetyCopies === null
+          ? ""
+          : renderSafetyCopiesSection(safetyCopies, now, io.colors, ctx.topology.standby !== null)) +
         renderSavedValuesSection(savedValues ?? []),
     );
     if (hiddenBackups.length > 0)

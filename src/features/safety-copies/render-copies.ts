@@ -44,14 +44,13 @@ export function renderSafetyCopiesSection(
   { copies, unknown, isRestorePending }: SafetyCopyCatalog,
   now: number,
   colors: Colors,
+  isStandby = false,
 ): string {
+  const advice = isStandby
+    ? `Run ${formatAdvice(vedette`restore COPY --inspect`)} to read a safety copy.`
+    : `Run ${formatAdvice(vedette`restore COPY --keys ${"*"} --dry-run`)} to compare a safety copy with the cluster.`;
   const lines = [
-    ...(copies.length === 0
-      ? []
-      : [
-          renderSafetyCopyTable(copies, now, colors),
-          `Run ${formatAdvice(vedette`restore COPY --keys ${"*"} --dry-run`)} to compare a safety copy with the cluster.`,
-        ]),
+    ...(copies.length === 0 ? [] : [renderSafetyCopyTable(copies, now, colors), advice]),
     ...(isRestorePending
       ? ["Any safety copies from before the pending restore return after its commit or rollback."]
       : []),

@@ -64,6 +64,7 @@ it("loses no write in a planned move and the move back, and keeps the old site's
   await waitFor("a safety copy on each node", async () => (await copies()).length === 3, {
     timeoutMs: 30_000,
   });
+  expect(await runAt(first, "backup", "list")).toContain("restore COPY --inspect");
   const [{ id }] = await copies();
   expect((await runAt(first, "restore", id, "--inspect", "--", "GET", "n")).trim()).toBe(
     String(await outbound.last),
