@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -168,3 +168,29 @@ it("refuses an unknown source, and a file that no longer has its standby section
   const removed = await runVedetteAsync(standby.dir, "up");
   expect([removed.code, removed.err]).toEqual([1, expect.stringContaining("has no standby section")]);
 }, 120_000);
+
+it("recovers from a damaged record as its error advises, before and after a promotion", async () => {
+  const site = await SourceSite.start();
+  const standby = await site.startStandby();
+  const record = join(standby.topology.stateDir, "standby.json");
+  const followAdvice = async (editFile = () => {}) => {
+    writeFileSync(record, "{");
+    const { code, err } = await runVedetteAsync(standby.dir, "up");
+    expect([code, err]).toEqual([1, expect.stringContaining("delete that file")]);
+    rmSync(record);
+    editFile();
+    await runAt(standby, "up", "--yes");
+    await runAt(standby, "health", "--wait", "60s");
+  };
+  await followAdvice();
+  await callMaster(site.cluster, "SET", "source", "1");
+  await waitForSameData(site.cluster, standby);
+
+  await runAt(site.cluster, "down");
+  await runAt(standby, "promote", "--yes");
+  await callMaster(standby, "SET", "promoted", "1");
+  await followAdvice(() => editConfig(standby, (yaml) => yaml.replace(/^standby:.*$/m, "")));
+  await runAt(standby, "down");
+  await runAt(standby, "up");
+  expect(await callMaster(standby, "MGET", "source", "promoted")).toEqual(["1", "1"]);
+}, 240_000);
