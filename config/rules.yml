@@ -496,14 +496,14 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/backup-failed.md
       - alert: VedetteStandbyBehind
         expr: |-
-          group by (cluster, namespace) (vedette_findings{job="vedette", code=~"STANDBY_STOPPED|STANDBY_BEHIND|SOURCE_NOT_ARCHIVING", cluster="mymaster"} > 0
+          group by (cluster, namespace) (vedette_findings{job="vedette", code=~"STANDBY_.*|SOURCE_NOT_ARCHIVING", severity!="info", cluster="mymaster"} > 0
           or (cluster:redis_standby:bool{cluster="mymaster"} == 1 unless on (cluster, namespace) vedette_standby{job="vedette", cluster="mymaster"}))
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: the standby {{ $labels.cluster }} is stopped or behind, or its source has stopped archiving
-          description: A promotion now could lose the source's recent writes. Run `vedette status` to see the cause, and the time up to which the standby is complete.
+          summary: the standby {{ $labels.cluster }} is stopped or behind, has outdated credentials, or its source has stopped archiving
+          description: A promotion now could lose the source's recent writes, or lock out its clients. Run `vedette status` to see the cause, and the time up to which the standby is complete.
           runbook_url: http://127.0.0.1:9092/user/runbooks/standby-behind.md
       - alert: VedetteMemoryLow
         expr: |-

@@ -560,14 +560,14 @@ alerts:
   - rule:
       alert: VedetteStandbyBehind
       expr: |-
-        group by (cluster, namespace) (vedette_findings{job="vedette", code=~"STANDBY_STOPPED|STANDBY_BEHIND|SOURCE_NOT_ARCHIVING", cluster="${cluster}", namespace="${namespace}"} > 0
+        group by (cluster, namespace) (vedette_findings{job="vedette", code=~"STANDBY_.*|SOURCE_NOT_ARCHIVING", severity!="info", cluster="${cluster}", namespace="${namespace}"} > 0
         or (cluster:redis_standby:bool{cluster="${cluster}", namespace="${namespace}"} == 1 unless on (cluster, namespace) vedette_standby{job="vedette", cluster="${cluster}", namespace="${namespace}"}))
       for: 1m
       labels:
         severity: warning
       annotations:
-        summary: the standby {{ $labels.cluster }} is stopped or behind, or its source has stopped archiving
-        description: A promotion now could lose the source's recent writes. Run `vedette status` to see the cause, and the time up to which the standby is complete.
+        summary: the standby {{ $labels.cluster }} is stopped or behind, has outdated credentials, or its source has stopped archiving
+        description: A promotion now could lose the source's recent writes, or lock out its clients. Run `vedette status` to see the cause, and the time up to which the standby is complete.
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteStandbyBehind"
   - rule:
       alert: VedetteMemoryLow

@@ -58,6 +58,11 @@ export interface StandbyProgress {
   /** True while the fed node loads a base file. */
   isReloading: boolean;
   problem: { kind: StandbyProblemKind; message: string } | null;
+  /**
+   * Names the source's saved passwords and CA that the standby lacks. `wereSame` is true if it has once had them all.
+   * Absent until they have been compared.
+   */
+  credentials?: { differing: string[]; wereSame: boolean } | undefined;
 }
 
 /** Makes a cluster a standby, or records that it was promoted. */

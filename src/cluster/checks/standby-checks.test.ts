@@ -52,6 +52,23 @@ it("names the cause of a stop, and the time up to which the standby is complete"
 });
 
 it.each([
+  [true, archive, "warning", "vedette clean"],
+  [false, archive, "info", "vedette clean"],
+  [true, ENDED, "warning", "vedette connect-info"],
+])(
+  "reports other credentials, and advises a deletion only while the source runs (%#)",
+  (wereSame, end, severity, command) => {
+    const credentials = { differing: ["the password of app", "the CA"], wereSame };
+    const finding = evaluate(buildStandbyCluster({ archive: end, credentials })).at(-1);
+    expect(finding).toMatchObject({
+      severity,
+      message: expect.stringMatching(/in the password of app and the CA$/),
+      action: expect.stringContaining(command),
+    });
+  },
+);
+
+it.each([
   ["unconfirmed", "STANDBY_STOPPED"],
   ["converting", "STANDBY_STOPPED"],
   ["detaching", "PROMOTION_UNFINISHED"],
@@ -80,5 +97,13 @@ it.each<[string, Partial<RedisStatus>, string[]]>([
 it("reports a stopped supervisor", () => {
   expect(listCodes(buildStandbyCluster().supervisor({ running: false, pid: null }))).toEqual([
     "SUPERVISOR_DOWN",
+  ]);
+});
+
+it("names the setting that ends a resync loop between the standby's nodes", () => {
+  const [finding] = evaluate(buildStandbyCluster({}, { link: "sync" }));
+  expect([finding?.code, finding?.action]).toEqual([
+    "REPLICA_SYNCING",
+    expect.stringContaining("client-output-buffer-limit"),
   ]);
 });

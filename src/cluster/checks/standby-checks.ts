@@ -10,7 +10,7 @@ import {
   type Advice,
 } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
-import type { SnapshotWithTopology } from "../cluster-view.ts";
+import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus } from "../snapshot.ts";
 import {
@@ -44,7 +44,8 @@ export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus)
   const phase = checkPhase(standby, snapshot.observedAt);
   return [
     ...(phase === null ? checkProgress(standby, snapshot.observedAt) : [phase]),
-    ...checkDataNodes(view).map(replaceRefusedAdvice),
+    checkCredentials(standby, snapshot.observedAt),
+    ...checkDataNodes(view).map((finding) => adaptAdvice(finding, standby.progress)),
     ...checkLinks(snapshot.nodes, standby.progress),
   ].filter((finding) => finding !== null);
 }
@@ -52,7 +53,12 @@ export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus)
 /** The commands that the findings about a data node suggest, and that a standby refuses. */
 const REFUSED_COMMANDS: readonly unknown[] = ["start", "restart", "reinit", "switchover"];
 
-function replaceRefusedAdvice(finding: Finding): Finding {
+/** `doctor` finds a resync loop in a master's log, which a standby does not have. */
+const RESYNC_ADVICE = advise`wait; if the resync keeps starting over, raise ${setting("redis.config.client-output-buffer-limit")} for replicas in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`;
+
+function adaptAdvice(finding: Finding, progress: StandbyProgress | null): Finding {
+  if (finding.code === "REPLICA_SYNCING" && finding.node !== progress?.fedNode)
+    return { ...finding, ...toSuggestedAction(RESYNC_ADVICE) };
   if (!finding.remedy.some((part) => isCommandPart(part) && REFUSED_COMMANDS.includes(part.args[0])))
     return finding;
   const advice = advise`run ${vedette`logs ${finding.node ?? "NODE"}`} and fix the cause, then ${START_PROCESSES}; if the problem remains, run ${vedette`down`} and ${vedette`up`}`;
@@ -128,6 +134,29 @@ function checkLag(progress: StandbyProgress): Finding | null {
     message: `the standby is ${isReloading ? "loading the source's data" : "behind the archive"}; ${describeCompleteness(progress)}`,
     action: advise`wait until it has caught up; if ${vedette`status`} shows no progress, check the bandwidth to the backup store`,
   });
+}
+
+/** A standby that has never had its source's credentials may have its own on purpose. */
+function checkCredentials(standby: StandbyStatus, now: number): Finding | null {
+  const { progress, source } = standby;
+  const message = describeDifferingCredentials(source, progress);
+  if (message === null) return null;
+  const severity = progress?.credentials?.wereSame === true ? "warning" : "info";
+  // Without its source, the standby is about to be needed, and must not be deleted.
+  const action =
+    isSourceArchiving(standby, now) === true
+      ? advise`create the standby again: update the users and passwords that you supply, then run ${vedette`clean`} and ${vedette`up --credentials-from ${source}`}`
+      : advise`after a promotion, give the clients the credentials from ${vedette`connect-info`}`;
+  return createFinding("STANDBY_CREDENTIALS_DIFFER", severity, null, { message, action });
+}
+
+/** Says why the source's clients could not connect after a promotion. Returns null if no reason is known. */
+export function describeDifferingCredentials(
+  source: string,
+  progress: StandbyProgress | null,
+): string | null {
+  const differing = progress?.credentials?.differing ?? [];
+  return differing.length === 0 ? null : `the standby differs from ${source} in ${formatList(differing)}`;
 }
 
 /** Returns a clause that says up to which time a standby has its source's writes. */

@@ -40,4 +40,14 @@ export const STANDBY_FINDINGS = {
       "The standby is loading its source's data, or lacks more than three archive intervals that the store has.",
     action: "Wait until it has caught up. If it makes no progress, check the bandwidth to the backup store.",
   },
+  STANDBY_CREDENTIALS_DIFFER: {
+    rank: 78,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["warning", "info"],
+    risk: "after a promotion, the source's clients may be unable to connect",
+    meaning:
+      "The standby lacks a password or the CA that its source has saved. It is a warning if they were once the same, as before a rotation at the source.",
+    action: "While the source runs, create the standby again with `vedette up --credentials-from`.",
+  },
 } satisfies FindingTopic;

@@ -21,11 +21,12 @@ import {
 import { listenForReplica, type SyncRequest } from "./replica-listener.ts";
 import type { CommandRules } from "./screen-segment.ts";
 import type { SourceArchive } from "./source-archive.ts";
+import { listDifferingCredentials } from "./source-credentials.ts";
 import { pointReplica, readCommandRules, readNodes, type NodeReading } from "./standby-nodes.ts";
 import { StandbyProblemError, type StandbyProblem } from "./standby-problem.ts";
 
-/** The intervals in ms at which the feeder checks the nodes, reads the latest manifest, lists the chains and reports. */
-const INTERVAL_MS = { pass: 250, manifest: 750, listing: 5_000, report: 2_000 };
+/** The intervals in ms at which the feeder checks the nodes, reads the latest manifest, lists the chains, and so on. */
+const INTERVAL_MS = { pass: 250, manifest: 750, listing: 5_000, credentials: 10_000, report: 2_000 };
 
 /** After a failure, the feeder waits this many times the attempt's duration, because a base file can take minutes to download. */
 const RETRY = { factor: 2, minMs: 2_000 };
@@ -35,8 +36,14 @@ type LocatedNode = NodeReading & StandbyNode & { place: ChainPosition | null };
 /** Feeds one node from the source's archive, and makes the other nodes replicate from it. See docs/decisions/standby.md. */
 export class Feeder {
   private readonly sleep: WakeableSleep;
-  private readonly lastRunAt = { manifest: -Infinity, listing: -Infinity, report: -Infinity };
+  private readonly lastRunAt = {
+    manifest: -Infinity,
+    listing: -Infinity,
+    credentials: -Infinity,
+    report: -Infinity,
+  };
   private progress: StandbyProgress | null = null;
+  private credentials: StandbyProgress["credentials"];
   private latest: ArchiveChain | null = null;
   private archiveProblem: StandbyProblem | null = null;
   private fed: LocatedNode | null = null;
@@ -64,6 +71,7 @@ export class Feeder {
     const { ctx, node } = this;
     const { store } = ctx.runtime;
     this.progress = await store.read(STANDBY_PROGRESS_RECORD);
+    this.credentials = this.progress?.credentials;
     const { address, server } = await listenForReplica(ctx, node, (request) => {
       this.request?.socket.destroy();
       this.session?.close();
@@ -91,6 +99,7 @@ export class Feeder {
 
   private async runPass(pooled: Context, address: Address): Promise<void> {
     await this.refreshArchive();
+    await this.compareCredentials();
     const nodes = await this.readLocatedNodes(pooled);
     const problem = await this.steer(nodes, address).catch(toStandbyProblem);
     await this.report(nodes, this.archiveProblem ?? problem ?? this.failure?.problem ?? null);
@@ -120,6 +129,18 @@ export class Feeder {
     } catch (error) {
       this.archiveProblem = toStandbyProblem(error);
     }
+  }
+
+  /** A failure keeps the last result. The transfers report a store or a key that fails. */
+  private async compareCredentials(): Promise<void> {
+    const { ctx, latest } = this;
+    if (latest === null || this.archiveProblem !== null || !this.isDue("credentials")) return;
+    const differing = await listDifferingCredentials(ctx, this.archive.store, latest).catch(() => null);
+    if (differing !== null)
+      this.credentials = {
+        differing,
+        wereSame: differing.length === 0 || this.credentials?.wereSame === true,
+      };
   }
 
   /** Adds a node's position. Without the store, a node that has not moved keeps the position of the last report. */
@@ -320,6 +341,7 @@ export class Feeder {
       isCaughtUp: this.isCaughtUp,
       isReloading: this.transfer?.isBase === true,
       problem,
+      credentials: this.credentials,
     };
     if (problem?.message !== previous?.problem?.message)
       ctx.report(problem === null ? "the standby continues" : `the standby has stopped: ${problem.message}`);

@@ -2,7 +2,7 @@ import { pollLastValue } from "../../base/clock.ts";
 import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
-import { describeCompleteness } from "../../cluster/checks/standby-checks.ts";
+import { describeCompleteness, describeDifferingCredentials } from "../../cluster/checks/standby-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { SourceArchiveEnd, StandbyRecord } from "../../cluster/standby-status.ts";
 import type { NodeId } from "../../config/topology.ts";
@@ -252,6 +252,12 @@ async function announce(
   const cause = `promoted from a standby of ${source}, with its writes up to ${time}`;
   await appendHistory(ctx, { kind: "config", node, epoch, cause, by: "vedette promote" });
   ctx.report(`${node} is the master; waiting for its replicas`);
+  const difference = describeDifferingCredentials(
+    source,
+    await ctx.runtime.store.read(STANDBY_PROGRESS_RECORD),
+  );
+  if (difference !== null)
+    ctx.report(`warning: ${difference}; a client that uses one of these cannot connect`);
 }
 
 function toResult(source: string, { node, completeUntil, lastWriteAt }: Promotion): PromotionResult {

@@ -65,11 +65,12 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
   VedetteStandbyBehind: {
     // Without a lead supervisor, nothing feeds the standby or reports a finding.
     expr: () =>
-      'group by (cluster) (vedette_findings{job="vedette", code=~"STANDBY_STOPPED|STANDBY_BEHIND|SOURCE_NOT_ARCHIVING"} > 0\n' +
+      'group by (cluster) (vedette_findings{job="vedette", code=~"STANDBY_.*|SOURCE_NOT_ARCHIVING", severity!="info"} > 0\n' +
       `or (${STANDBY_SERIES} == 1 unless on (cluster) vedette_standby{job="vedette"}))`,
-    summary: "the standby {{ $labels.cluster }} is stopped or behind, or its source has stopped archiving",
+    summary:
+      "the standby {{ $labels.cluster }} is stopped or behind, has outdated credentials, or its source has stopped archiving",
     description:
-      "A promotion now could lose the source's recent writes. Run `vedette status` to see the cause, and the time up to which the standby is complete.",
+      "A promotion now could lose the source's recent writes, or lock out its clients. Run `vedette status` to see the cause, and the time up to which the standby is complete.",
   },
   VedetteMemoryLow: {
     expr: ({ threshold }) =>

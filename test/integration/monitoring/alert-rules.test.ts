@@ -476,7 +476,7 @@ describe("default alert rules (promtool)", () => {
   });
 
   it("reports a standby that is behind, or whose source has stopped archiving", () => {
-    for (const code of ["STANDBY_BEHIND", "SOURCE_NOT_ARCHIVING"]) {
+    for (const code of ["STANDBY_BEHIND", "SOURCE_NOT_ARCHIVING", "STANDBY_CREDENTIALS_DIFFER"]) {
       const series = {
         'vedette_standby{job="vedette"}': "1x40",
         [`vedette_findings{job="vedette", severity="warning", code="${code}"}`]: "1x8 stale",
@@ -484,6 +484,11 @@ describe("default alert rules (promtool)", () => {
       expectFiring(series, "90s", "VedetteStandbyBehind", [{}]);
       expectFiring(series, "3m", "VedetteStandbyBehind", []);
     }
+    const ownCredentials = {
+      'vedette_standby{job="vedette"}': "1x40",
+      'vedette_findings{job="vedette", severity="info", code="STANDBY_CREDENTIALS_DIFFER"}': "1x40",
+    };
+    expectFiring(ownCredentials, "90s", "VedetteStandbyBehind", []);
   });
 
   it("ignores a standby's old backup and stopped Sentinels until its promotion, and its resyncs afterward too", () => {

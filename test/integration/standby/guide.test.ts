@@ -7,7 +7,14 @@ import { removeTree } from "../../../src/state/state-files.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { readBlocks } from "../../support/recovery-guides.ts";
-import { callMaster, editConfig, runAt, SourceSite, waitForSameData } from "../../support/two-sites.ts";
+import {
+  callMaster,
+  editConfig,
+  runAt,
+  SourceSite,
+  waitForProgress,
+  waitForSameData,
+} from "../../support/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const SECTION = "Keep a standby at a second site";
@@ -77,3 +84,33 @@ it("starts a standby, promotes it after a loss, and moves back with the commands
   expect(await callMaster(first, "GET", "order")).toBe("3");
   second.disconnect();
 }, 400_000);
+
+it("reports a password rotation at the source until the standby is created again", async () => {
+  const identity = await generateIdentity();
+  const options = { backup: `, recipients: [${await identityToRecipient(identity)}]`, yaml: "security: on" };
+  const site = await SourceSite.start(options);
+  await runAt(site.cluster, "backup");
+  const standby = await site.createStandby(options);
+  await removeTree(standby.topology.stateDir);
+  const name = await findName(site.cluster, standby);
+  configureStandby(standby, name, identity);
+  await runAt(standby, "up", "--credentials-from", name);
+  const findDifference = async () => {
+    const { findings } = JSON.parse((await runVedetteAsync(standby.dir, "status", "--json")).out);
+    return findings.find(({ code }: { code: string }) => code === "STANDBY_CREDENTIALS_DIFFER");
+  };
+  expect(await findDifference()).toBeUndefined();
+
+  await runAt(site.cluster, "rotate", "password", "--user", "app", "--yes");
+  expect(
+    await waitFor("the finding", findDifference, { timeoutMs: 60_000, intervalMs: 1_000 }),
+  ).toMatchObject({
+    severity: "warning",
+    message: expect.stringContaining("the password of app"),
+    action: expect.stringContaining(`up --credentials-from ${name}`),
+  });
+  await runAt(standby, "clean", "--yes");
+  await runAt(standby, "up", "--credentials-from", name);
+  const { credentials } = await waitForProgress(standby, "a comparison", (each) => "credentials" in each);
+  expect(credentials).toEqual({ differing: [], wereSame: true });
+}, 240_000);
