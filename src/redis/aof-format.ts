@@ -83,6 +83,7 @@ export class AofScanner {
 
   constructor(private readonly listener: AofCommandListener | null = null) {}
 
+  /** The caller may overwrite the chunk afterward, unless the listener's `maxArgBytes` is `Infinity`. */
   push(chunk: Buffer): void {
     let position = 0;
     while (position < chunk.length && this.parseError === null) {
@@ -189,7 +190,10 @@ export class AofScanner {
   private bufferArgBytes(part: Buffer, maxBytes: number): void {
     const bufferedBytes = this.argChunks.reduce((sum, { length }) => sum + length, 0);
     const bytesToCopy = Math.min(maxBytes - bufferedBytes, part.length, this.remainingBytes - 2);
-    if (bytesToCopy > 0) this.argChunks.push(part.subarray(0, bytesToCopy));
+    if (bytesToCopy <= 0) return;
+    this.argChunks.push(
+      maxBytes === Infinity ? part.subarray(0, bytesToCopy) : Buffer.copyBytesFrom(part, 0, bytesToCopy),
+    );
   }
 
   private finishArg(chunk: Buffer): void {

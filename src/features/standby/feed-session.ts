@@ -1,4 +1,3 @@
-import { createReadStream } from "node:fs";
 import { rm } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { join } from "node:path";
@@ -10,13 +9,17 @@ import {
   readStoredFile,
   type FetchStoredFileRequest,
 } from "../backup/verification/fetch-rdb.ts";
+import { readFileChunks } from "./file-chunks.ts";
 import { selectRemainingSegments, type ChainPosition, type IndexedChain } from "./plan-position.ts";
 import { FIRST_OFFSET, formatReplicationId } from "./replication-id.ts";
 import { screenSegment, type CommandRules } from "./screen-segment.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 
-/** A quiet source has thousands of small segments, whose time is mostly the store's latency. The size bounds the disk space. */
-const PREFETCH = { segments: 16, bytes: 256 * 1024 * 1024 };
+/**
+ * A quiet source has thousands of small segments, whose time is mostly the store's latency. Beyond the next segment, the
+ * size bounds the memory of the downloads.
+ */
+const PREFETCH = { segments: 16, bytes: 4 * 1024 * 1024 };
 
 /** Where a session gets its files. */
 export interface SegmentSource extends Omit<FetchStoredFileRequest, "signal"> {
@@ -102,10 +105,12 @@ export class FeedSession {
       for (const [number, segment] of segments.entries()) {
         beforeSegment();
         const { path, finished } = download(segment);
-        let bytes = 0;
-        for (const next of segments.slice(number + 1, number + PREFETCH.segments))
-          if ((bytes += next.end - next.start) <= PREFETCH.bytes) download(next);
         await finished;
+        let bytes = 0;
+        for (const next of segments.slice(number + 1, number + PREFETCH.segments)) {
+          if (bytes < PREFETCH.bytes) download(next);
+          bytes += next.end - next.start;
+        }
         await this.sendFile({ path, name: segment.file }, number === 0 ? skippedBytes : 0, rules);
         await rm(path);
         downloads.delete(segment);
@@ -129,9 +134,7 @@ export class FeedSession {
       rules,
     );
     try {
-      if (end > start)
-        for await (const chunk of createReadStream(file.path, { start, end: end - 1 }))
-          await this.write(chunk as Buffer);
+      for await (const chunk of readFileChunks(file.path, start, end)) await this.write(chunk);
     } catch (error) {
       this.close(); // The node may have a part of a command.
       throw error;

@@ -13,8 +13,8 @@ const UNRESPONSIVE_GRACE_MS = 30_000;
 /** How long the feeder may take to exit, in ms. If it hangs, as on the store of a lost site, its lock blocks a promotion. */
 const EXIT_TIMEOUT_MS = 10_000;
 
-/** The feeder allocates mostly buffers, which only a garbage collection frees. A small young generation makes those frequent. */
-const NODE_OPTIONS = ["--max-semi-space-size=1"];
+/** The feeder allocates mostly buffers, which only a garbage collection frees. With this V8 option, those are frequent. */
+const NODE_OPTIONS = ["--optimize-for-size"];
 
 /** A supervisor task that runs the feeder while the fed node is on this host. */
 export class FeederTask implements SupervisorTask {

@@ -44,3 +44,11 @@ it.each([
   const { sent, problem } = await screen(SET + text + SET);
   expect([sent, problem?.message]).toEqual([SET, expect.stringContaining(message)]);
 });
+
+it("reads a command's name that a chunk ends in, although the next chunk overwrites it", async () => {
+  const value = "v".repeat(1024 * 1024);
+  for (let shortfall = 25; shortfall < 45; shortfall += 1) {
+    const text = encode(`SET a ${value.slice(shortfall + 10)}`) + encode(`SET b ${value}`);
+    expect(await screen(text)).toMatchObject({ end: text.length, problem: null });
+  }
+});

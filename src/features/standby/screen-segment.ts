@@ -2,6 +2,7 @@ import { open } from "node:fs/promises";
 import { AofScanner, getCommandName, type ScannedAofCommand } from "../../redis/aof-format.ts";
 import { findRedisCommandInfo, isDataWrite, type RedisCommandTable } from "../../redis/command-table.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
+import { readFileChunks } from "./file-chunks.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 
 /** Takes the place of a timestamp such as `#TS:1800000000`, which a replica rejects. Both have 16 bytes. */
@@ -9,8 +10,6 @@ const FILLER = encodeRespCommand(["DBSIZE"]);
 
 /** The commands other than data writes that belong to the data. */
 const STRUCTURE_COMMANDS = /^(?:select|multi|exec|function\|(?:load|delete|flush|restore))$/;
-
-const CHUNK_BYTES = 256 * 1024;
 
 /** What the fed node accepts. */
 export interface CommandRules {
@@ -72,9 +71,8 @@ export async function screenSegment(
     }
   };
   const scanner = new AofScanner({ maxArgBytes: 64, maxArgs: 2, onCommand });
+  for await (const chunk of readFileChunks(path, start)) scanner.push(chunk);
   await using file = await open(path, "r+");
-  for await (const chunk of file.createReadStream({ start, autoClose: false, highWaterMark: CHUNK_BYTES }))
-    scanner.push(chunk as Buffer);
   skipTimestamps(start + scanner.completeBytes);
   if (result.end < (await file.stat()).size)
     result.problem ??= new StandbyProblemError(
