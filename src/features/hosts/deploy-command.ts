@@ -68,8 +68,8 @@ import { listAutomaticRebootWarnings } from "../../cluster/automatic-reboots.ts"
 import { findConfiguredMemoryShortage } from "../../cluster/host-memory.ts";
 import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/additional-passwords.ts";
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
-import { readClusterId, runUpOnHostWithCredentials } from "./send-credentials.ts";
-import { createHostTransferTarget } from "./host-transfers.ts";
+import { runUpOnHostWithCredentials } from "./send-credentials.ts";
+import { readClusterId } from "./host-state-files.ts";
 import { checkStandbyConversion } from "./standby-conversion.ts";
 import { checkDowngrade } from "./deployed-build.ts";
 
@@ -176,7 +176,7 @@ async function findConversionPrompt(
     topology,
     hosts.map(({ session, deployed }) => ({
       deployed,
-      readClusterId: () => readClusterId(createHostTransferTarget(invocation, session), topology.stateDir),
+      readClusterId: () => readClusterId(session, topology),
     })),
   );
   if (prompt === null || isUp === true) return prompt;

@@ -1,29 +1,39 @@
-import { execFileSync } from "node:child_process";
-import { mkdtempDisposableSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, it } from "vitest";
-import { getRecordFile } from "../../runtimes/control-plane/file-store.ts";
-import { CLUSTER_ID_RECORD } from "../../runtimes/hosts/hosts-runtime.ts";
-import { replaceJson } from "../../state/state-files.ts";
-import { hasClusterId, stripCredentialsOptions } from "./send-credentials.ts";
+import { afterEach, expect, it, vi } from "vitest";
+import { createTestDeployment } from "../../../test/support/host-facts.ts";
+import { listPasswordNames } from "../../config/settings/security-settings.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
+import {
+  assertHostsHaveNoOtherCredentials,
+  hasHostWithClusterId,
+  stripCredentialsOptions,
+} from "./send-credentials.ts";
+import { SshSession } from "./ssh-session.ts";
 
-/** This machine stands in for a host. */
-const host = {
-  run: async (_activity: string, [program, ...args]: readonly string[]) =>
-    execFileSync(program!, args, { encoding: "utf8", stdio: "pipe" }),
-};
+afterEach(() => vi.restoreAllMocks());
 
 it("keeps the workstation's store and identity out of the host's command line", () => {
   const argv = ["up", "--credentials-from", "shop", "--identity=key", "--yes", "--store", "dir", "--json"];
   expect(stripCredentialsOptions(argv)).toEqual(["up", "--yes", "--json"]);
 });
 
-it("recognizes a host by the cluster ID in its state directory, and no new host", async () => {
-  using stateDir = mkdtempDisposableSync(join(tmpdir(), "vedette-cluster-id-"));
-  expect(await hasClusterId(host, stateDir.path, "production")).toBe(false);
-
-  replaceJson(getRecordFile(stateDir.path, CLUSTER_ID_RECORD.name), { id: "production" });
-  expect(await hasClusterId(host, stateDir.path, "production")).toBe(true);
-  expect(await hasClusterId(host, stateDir.path, "another")).toBe(false);
+it.each([
+  ["while it connects", 0],
+  ["after it has connected", 1],
+])("does not take a host for a new one if SSH fails %s", async (_, replies) => {
+  vi.spyOn(SshSession.prototype, "run").mockImplementation(async function (
+    this: SshSession,
+    _action,
+    command,
+  ) {
+    if (replies > 0 && command.includes("/proc/sys/kernel/random/boot_id")) return this.host.name;
+    throw new Error("the connection was closed");
+  });
+  const { topology } = createTestDeployment();
+  const invocation = { topology, options: {} } as WorkstationInvocation;
+  const users = Object.fromEntries(listPasswordNames(topology.security).map(({ name }) => [name, "saved"]));
+  const credentials = { passwords: { users, additionalUsers: [], previous: null }, ca: null };
+  await expect(hasHostWithClusterId(invocation, "production")).rejects.toThrow("connection was closed");
+  await expect(assertHostsHaveNoOtherCredentials(invocation, credentials)).rejects.toThrow(
+    "connection was closed",
+  );
 });

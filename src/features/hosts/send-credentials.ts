@@ -1,11 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { getRecordFile } from "../../runtimes/control-plane/file-store.ts";
-import { CLUSTER_ID_RECORD } from "../../runtimes/hosts/hosts-runtime.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
 import { assertNoOtherCredentials } from "../backup/credentials/up-credentials-command.ts";
-import type { TransferTarget } from "../file-transfer/file-transfer.ts";
-import { openHostSessions, connectToHosts } from "./host-inspection.ts";
+import { connectToHosts, createHostProblemsError, openHostSessions } from "./host-inspection.ts";
+import { readClusterId, readOptionalHostFile } from "./host-state-files.ts";
 import { createHostTransferTarget } from "./host-transfers.ts";
 import type { SshSession } from "./ssh-session.ts";
 
@@ -20,49 +18,37 @@ export function stripCredentialsOptions(argv: readonly string[]): string[] {
 }
 
 /**
- * Refuses hosts that already have other credentials, before anything is deployed. A host that is new or unreachable passes,
- * because the host that runs `up` checks again under the lease.
+ * Refuses hosts that already have other credentials, before anything is deployed. A new host passes.
+ *
+ * @throws {VedetteError} also if a host is unreachable, or cannot read its credentials
  */
 export async function assertHostsHaveNoOtherCredentials(
   invocation: WorkstationInvocation,
   credentials: ClusterCredentials,
 ): Promise<void> {
-  const { connected } = await connectToHosts(openHostSessions(invocation));
-  for (const session of connected) {
-    const target = createHostTransferTarget(invocation, session);
+  for (const session of await connectToAllHosts(invocation))
     await assertNoOtherCredentials(invocation.topology, credentials, (path) =>
-      target.run("comparing the credentials", ["cat", path]).catch(() => null),
+      readOptionalHostFile(session, path),
     );
-  }
 }
 
-/** Returns true if a reachable host belongs to the cluster with that ID. */
+/**
+ * Returns true if a host belongs to the cluster with that ID.
+ *
+ * @throws {VedetteError} if that is unknown
+ */
 export async function hasHostWithClusterId(invocation: WorkstationInvocation, id: string): Promise<boolean> {
-  const { connected } = await connectToHosts(openHostSessions(invocation));
-  for (const session of connected)
-    if (await hasClusterId(createHostTransferTarget(invocation, session), invocation.topology.stateDir, id))
-      return true;
+  for (const session of await connectToAllHosts(invocation))
+    if ((await readClusterId(session, invocation.topology)) === id) return true;
   return false;
 }
 
-/** Returns true if a host's state directory has that cluster ID. */
-export async function hasClusterId(
-  host: Pick<TransferTarget, "run">,
-  stateDir: string,
-  id: string,
-): Promise<boolean> {
-  return (await readClusterId(host, stateDir)) === id;
-}
-
-/** Returns the cluster ID in a host's state directory, or null if it has none. */
-export async function readClusterId(
-  host: Pick<TransferTarget, "run">,
-  stateDir: string,
-): Promise<string | null> {
-  const file = getRecordFile(stateDir, CLUSTER_ID_RECORD.name);
-  // The command fails on a new host, which lacks the file or Vedette's user.
-  const text = await host.run("reading the cluster's ID", ["cat", file]).catch(() => "");
-  return /"id":\s*"([^"]+)"/.exec(text)?.[1] ?? null;
+/** Throws for an unreachable host, which could be back for the deployment without having been checked. */
+async function connectToAllHosts(invocation: WorkstationInvocation): Promise<SshSession[]> {
+  const { topology } = invocation;
+  const { connected, problems } = await connectToHosts(openHostSessions(invocation));
+  if (problems.length === 0) return connected;
+  throw createHostProblemsError(topology, `checking the hosts of ${topology.name} failed`, problems);
 }
 
 /** Runs `up` on a host with the credentials, which go through a private file that is deleted when the command exits. */
