@@ -1,7 +1,10 @@
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from "vitest";
 import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
+import { createLocalHostReader } from "../../../test/support/hosts-reader.ts";
 import { expectVedetteError, stubAwsCredentials } from "../../../test/support/s3-fixtures.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import { confirmS3Credentials, createS3CredentialsQuestion, listHostWarnings } from "./deploy-command.ts";
@@ -33,13 +36,26 @@ afterAll(() => bucket.close().closeAllConnections());
 async function confirmDeployment(
   environment: string,
   options: CliOptions,
-  { isFirst = false, backup = "", more = "", port = (bucket.address() as AddressInfo).port } = {},
+  {
+    isFirst = false,
+    backup = "",
+    more = "",
+    standbyRecord = "",
+    port = (bucket.address() as AddressInfo).port,
+  } = {},
 ) {
   const yaml = `backup: { s3: { url: s3://backups, endpoint: "http://127.0.0.1:${port}" }, ${backup} }\n${more}`;
-  const deployment = { ...createTestDeployment(yaml), environment };
-  const { topology } = deployment;
+  const { session, stateDir } = createLocalHostReader();
+  if (standbyRecord !== "") writeFileSync(join(stateDir, "standby.json"), standbyRecord);
+  const topology = { ...createTestDeployment(yaml).topology, stateDir };
+  const deployment = { topology, environment };
   const facts = { ...createHostFacts(), contents: isFirst ? {} : { environment: "current" } };
-  const hosts = ["a", "b", "c"].map((name) => ({ name, facts, deployed: isFirst ? null : topology }));
+  const hosts = ["a", "b", "c"].map((name) => ({
+    name,
+    session,
+    facts,
+    deployed: isFirst ? null : topology,
+  }));
   const lines: string[] = [];
   const io = { log: (line: string) => void lines.push(line), interactive: false };
   const isConfirmed = await confirmS3Credentials(
@@ -111,6 +127,38 @@ it("accepts a read-only key in the first deployment of a standby", async () => {
   vi.stubEnv("AWS_ACCESS_KEY_ID", "reader");
   const first = { isFirst: true, backup: "pointInTime: true", more: "standby: { of: shop }" };
   expect((await confirmDeployment("other", { yes: true }, first)).isConfirmed).toBe(true);
+});
+
+const STANDBY = { backup: "pointInTime: true", more: "standby: { of: shop }" };
+const formatRecord = (of: string, phase: string) => JSON.stringify({ of, source: of, phase });
+
+it.each([
+  ["an ordinary cluster that becomes a standby", ""],
+  ["a standby", formatRecord("shop", "following")],
+  ["a standby whose conversion was interrupted", formatRecord("shop", "converting")],
+  ["a promoted cluster that gets another source", formatRecord("earlier", "promoted")],
+])("replaces the keys of %s with read-only ones", async (_, standbyRecord) => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", "reader");
+  expect(await confirmDeployment("other", { yes: true }, { ...STANDBY, standbyRecord })).toEqual({
+    isConfirmed: true,
+    output: expect.not.stringContaining("test"),
+  });
+});
+
+it.each([
+  ["is promoted", formatRecord("shop", "promoted")],
+  ["is being promoted", formatRecord("shop", "detaching")],
+  ["has a damaged standby record", "{"],
+])("refuses read-only keys despite the standby section if the cluster %s", async (_, standbyRecord) => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", "reader");
+  const confirmation = confirmDeployment("other", { yes: true }, { ...STANDBY, standbyRecord });
+  expect((await expectVedetteError(confirmation)).next).toContain("can write to the bucket");
+});
+
+it("asks only for read access if a standby's new keys are rejected", async () => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", "unrelated");
+  const { next } = await expectVedetteError(confirmDeployment("other", { yes: true }, STANDBY));
+  expect(next).toContain("can read the bucket");
 });
 
 it("deploys untested credentials with a warning only if they replace none", async () => {

@@ -1,10 +1,12 @@
 import { VedetteError } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { advise, shell } from "../../base/remedy.ts";
+import type { StandbyRecord } from "../../cluster/standby-status.ts";
 import type { Topology } from "../../config/topology.ts";
 import { HOST_USER } from "../../render/systemd/host-layout.ts";
 import { getRecordFile } from "../../runtimes/control-plane/file-store.ts";
 import { CLUSTER_ID_RECORD } from "../../runtimes/hosts/hosts-runtime.ts";
+import { STANDBY_RECORD } from "../../state/standby-records.ts";
 import type { SshSession } from "./ssh-session.ts";
 
 /** The part of a session that reads files. */
@@ -64,4 +66,20 @@ export async function readClusterId(
       next: advise`run ${shell`sudo vedette-${name} up`} on that host, which restores the file, and run this command again`,
     },
   );
+}
+
+/**
+ * Returns the standby records of the hosts that have one. A damaged record is no error, because `up` repairs it.
+ *
+ * @throws {VedetteError} if a file cannot be read
+ */
+export async function readStandbyRecords(
+  hosts: readonly { session: HostReader }[],
+  { stateDir }: Pick<Topology, "stateDir">,
+): Promise<(StandbyRecord | "damaged")[]> {
+  const file = getRecordFile(stateDir, STANDBY_RECORD.name);
+  const texts = await Promise.all(hosts.map(({ session }) => readOptionalHostFile(session, file)));
+  return texts
+    .filter((text) => text !== null)
+    .map((text) => STANDBY_RECORD.schema.safeParse(tryParseJson(text)).data ?? "damaged");
 }

@@ -1,9 +1,11 @@
 import { createRefusalError, describeError, type VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, listAdvice, setting, shell, vedette } from "../../base/remedy.ts";
+import type { Topology } from "../../config/topology.ts";
 import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
 import { openS3Store } from "../backup/store/open-store.ts";
 import { isS3Rejection } from "../backup/store/s3/s3-errors.ts";
+import { readStandbyRecords } from "./host-state-files.ts";
 import type { Preflight } from "./preflight.ts";
 
 /** Why new S3 credentials did not pass their test. */
@@ -20,8 +22,8 @@ export interface S3CredentialsProblem {
 /**
  * Tests from this workstation the S3 credentials in `env`, if no host has them yet. Creates no object.
  *
- * They must list and write the bucket. Listing is enough for a cluster's first credentials if it recovers another
- * cluster or writes nothing by itself, as in a rehearsal or a standby.
+ * They must list and write the bucket. Listing is enough for a cluster that is or becomes a standby. It is also enough for
+ * a cluster's first credentials if it recovers another cluster or writes nothing by itself, as in a rehearsal.
  *
  * @returns null if the test passed or was not needed
  */
@@ -35,8 +37,8 @@ export async function findNewS3CredentialsProblem(
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
   if (s3 === null || !accessKeyId || !isNew) return null;
   const isReplacing = hosts.some(({ deployed }) => deployed?.backup.s3 != null);
-  const readsOnly = isRecovery || topology.standby !== null || (schedule === null && !pointInTime);
-  const needsWrite = isReplacing || !readsOnly;
+  const readsOnly = isRecovery || (schedule === null && !pointInTime);
+  const needsWrite = (isReplacing || !readsOnly) && !(await isStandbyAfterDeployment(topology, hosts));
   if (!secretAccessKey)
     return { reason: "AWS_SECRET_ACCESS_KEY is not set", isReplacing, needsWrite, isUntested: false };
   // The hosts get only these variables, so this workstation's AWS profile must not take part.
@@ -53,6 +55,17 @@ export async function findNewS3CredentialsProblem(
   } catch (error) {
     return { reason: describeError(error), isReplacing, needsWrite, isUntested: !isS3Rejection(error) };
   }
+}
+
+/** Returns true if the cluster is or becomes a standby. A promoted cluster stays an ordinary one while `standby.of` is unchanged. */
+async function isStandbyAfterDeployment(topology: Topology, hosts: Preflight["hosts"]): Promise<boolean> {
+  const { standby } = topology;
+  if (standby === null) return false;
+  return (await readStandbyRecords(hosts, topology)).every(
+    (record) =>
+      record !== "damaged" &&
+      (record.of !== standby.of || record.phase === "converting" || record.phase === "following"),
+  );
 }
 
 /** Returns true if a problem needs an answer in a terminal. Untested credentials that replace none cannot stop working backups. */
@@ -79,15 +92,16 @@ export function createS3CredentialsRefusal({
 }: S3CredentialsProblem): VedetteError {
   const unset = shell`unset AWS_ACCESS_KEY_ID`;
   const override = "if only the hosts have access to it, run the command in a terminal without --yes";
+  const access = needsWrite ? "write to" : "read";
   if (isReplacing)
     return createRefusalError(
       `replacing the hosts' S3 credentials with the AWS_* variables of this shell: ${reason}`,
-      advise`run ${unset} to keep the hosts' credentials, or set credentials that can write to the bucket; ${override}`,
+      advise`run ${unset} to keep the hosts' credentials, or set credentials that can ${access} the bucket; ${override}`,
     );
   const writers = listAdvice([setting("backup.schedule"), setting("backup.pointInTime")]);
   const rehearsal = needsWrite ? advise`; for a rehearsal with read-only credentials, remove ${writers}` : "";
   return createRefusalError(
     `storing the AWS_* variables of this shell on the hosts: ${reason}`,
-    advise`run ${unset} to use the hosts' IAM role, or set credentials that can ${needsWrite ? "write to" : "read"} the bucket; ${override}${rehearsal}`,
+    advise`run ${unset} to use the hosts' IAM role, or set credentials that can ${access} the bucket; ${override}${rehearsal}`,
   );
 }
