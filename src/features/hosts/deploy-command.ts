@@ -71,6 +71,7 @@ import type { ClusterCredentials } from "../backup/credentials/credentials-forma
 import { runUpOnHostWithCredentials } from "./send-credentials.ts";
 import { readClusterId } from "./host-state-files.ts";
 import { checkStandbyConversion } from "./standby-conversion.ts";
+import { checkNewSourceName } from "./standby-source-check.ts";
 import { checkDowngrade } from "./deployed-build.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
@@ -165,13 +166,16 @@ export function listHostWarnings({ deployment, hosts }: Preflight): string[] {
   return [...critical, ...listAutomaticRebootWarnings(hosts), ...shortages];
 }
 
-/** Returns the question about a new `standby.of`. Throws unless the command is `up`, because no other one applies it. */
+/**
+ * Returns the question about a new `standby.of`. Throws if that names no source, or if the command is not `up`, because no
+ * other one applies it.
+ */
 async function findConversionPrompt(
   invocation: WorkstationInvocation,
   { hosts }: Preflight,
   { isUp }: DeployingCommand,
 ): Promise<ConfirmationPrompt | null> {
-  const { topology } = invocation;
+  const { io, topology } = invocation;
   const prompt = await checkStandbyConversion(
     topology,
     hosts.map(({ session, deployed }) => ({
@@ -179,6 +183,8 @@ async function findConversionPrompt(
       readClusterId: () => readClusterId(session, topology),
     })),
   );
+  const warning = isUp === true ? await checkNewSourceName(topology, hosts, process.env) : null;
+  if (warning !== null) io.log(`warning: ${warning}`);
   if (prompt === null || isUp === true) return prompt;
   throw createRefusalError(
     `deploying vedette.yaml: it changes standby.of, which only ${formatAdvice(vedette`up`)} can apply`,

@@ -1,8 +1,10 @@
 import { createRefusalError, describeError, type VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, listAdvice, setting, shell, vedette } from "../../base/remedy.ts";
+import type { S3Settings } from "../../config/s3-url.ts";
 import type { Topology } from "../../config/topology.ts";
 import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
+import type { BackupStore } from "../backup/store/backup-store.ts";
 import { openS3Store } from "../backup/store/open-store.ts";
 import { isS3Rejection } from "../backup/store/s3/s3-errors.ts";
 import { readStandbyRecords } from "./host-state-files.ts";
@@ -41,20 +43,27 @@ export async function findNewS3CredentialsProblem(
   const needsWrite = (isReplacing || !readsOnly) && !(await isStandbyAfterDeployment(topology, hosts));
   if (!secretAccessKey)
     return { reason: "AWS_SECRET_ACCESS_KEY is not set", isReplacing, needsWrite, isUntested: false };
-  // The hosts get only these variables, so this workstation's AWS profile must not take part.
-  const settings = {
-    ...s3,
-    region: s3.region ?? (env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || "us-east-1"),
-    endpoint: s3.endpoint ?? (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || null),
-  };
   try {
-    const store = await openS3Store(settings, { credentials: { accessKeyId, secretAccessKey } });
+    const store = await openStoreFromWorkstation(s3, env);
     // The prefix keeps the listing of a large store to one request.
     await (needsWrite ? store.prepare(topology.name) : store.list("credentials-"));
     return null;
   } catch (error) {
     return { reason: describeError(error), isReplacing, needsWrite, isUntested: !isS3Rejection(error) };
   }
+}
+
+/** Opens the bucket with the keys in `env` as the hosts would, or without keys with this workstation's own AWS settings. */
+export function openStoreFromWorkstation(s3: S3Settings, env: NodeJS.ProcessEnv): Promise<BackupStore> {
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
+  if (!accessKeyId || !secretAccessKey) return openS3Store(s3);
+  // The hosts get only these variables, so this workstation's AWS profile must not take part.
+  const settings = {
+    ...s3,
+    region: s3.region ?? (env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || "us-east-1"),
+    endpoint: s3.endpoint ?? (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || null),
+  };
+  return openS3Store(settings, { credentials: { accessKeyId, secretAccessKey } });
 }
 
 /** Returns true if the cluster is or becomes a standby. A promoted cluster stays an ordinary one while `standby.of` is unchanged. */

@@ -37,9 +37,21 @@ export async function resolveSourceName(ctx: Context, name: string): Promise<str
   const store = await openSourceStore(ctx);
   const owner = await loadBackupOwnerIdentity(ctx);
   const { own, others } = await readAofChainCatalog(store, owner);
-  const chains = [...own, ...others].filter(
-    ({ origin }) => origin !== null && origin.id !== owner.origin?.id,
-  );
+  return selectSourceName(store, [...own, ...others], name, owner.origin?.id ?? null);
+}
+
+/**
+ * Like `resolveSourceName`, for chains that were already read from the store.
+ *
+ * @param ownId the standby's cluster ID, or null if it has none yet
+ */
+export function selectSourceName(
+  store: Pick<BackupStore, "location">,
+  allChains: readonly ArchiveChain[],
+  name: string,
+  ownId: string | null,
+): string {
+  const chains = allChains.filter(({ origin }) => origin !== null && origin.id !== ownId);
   const groups = groupBackupsByOriginCluster(chains.map(getAofChainOwnershipFields));
   const action = `reading standby.of ${name}`;
   if (groups.length > 0) return selectOriginGroup(groups, name, action, store.location).name;
