@@ -119,7 +119,7 @@ describe("the steps of a promotion", () => {
   });
 });
 
-it("completes a promotion only on a host whose node is still parked", () => {
+it("completes a promotion on a host whose node is still parked, and on no ordinary one", () => {
   const { topology, snapshot } = buildHostsSnapshot();
   const promotion = { node: "redis-a", epoch: 1, completeUntil: null, lastWriteAt: null };
   const record = { of: "shop", source: "shop-1a2b3c4d", phase: "promoted", promotion } as const;
@@ -130,10 +130,11 @@ it("completes a promotion only on a host whose node is still parked", () => {
     each.node === "redis-c" ? { ...each, ...PARKED_STATUS } : each,
   );
   expect(planLatePromotion(topology, record, { snapshot: { ...snapshot, nodes }, onDisk })).toMatchObject([
+    { do: "set-desired-state", up: false },
     { do: "stop", node: "redis-sentinel-c" },
     { do: "mark-standby", nodes: ["redis-sentinel-c", "redis-c"], marker: { state: "promoted" } },
-    { do: "set-initial-master", node: "redis-sentinel-c", initialMaster: { epoch: 1 } },
     { do: "stop", node: "redis-c" },
+    { do: "set-initial-master", node: "redis-sentinel-c", initialMaster: { epoch: 1 } },
   ]);
 });
 

@@ -200,20 +200,26 @@ export function planLatePromotion(
     if (snapshot.excludedNodes?.has(id) === true) return [];
     if (onDisk.sentinels.some((each) => each.node === id && each.epoch >= epoch)) return [];
     const node = topology.redis.nodes.find((each) => each.hostName === hostName)?.id;
-    const hasMarker =
-      node === undefined
-        ? snapshot.sentinels.some((each) => each.node === id && each.up && each.master === null)
-        : snapshot.nodes.some((each) => each.node === node && each.replicaOf?.port === PARKED_ADDRESS.port);
-    if (!hasMarker) return [];
+    const status = snapshot.nodes.find((each) => each.node === node);
+    // A standby's Sentinel is stopped or monitors nothing. Its node is parked only if it has restarted.
+    const isIdle =
+      onDisk.sentinels.some((each) => each.node === id && each.hasConfig) &&
+      snapshot.sentinels.some((each) => each.node === id && each.master === null);
+    if (!isIdle && status?.replicaOf?.port !== PARKED_ADDRESS.port) return [];
+    // A node that kept replicating from the promoted one can have become the master since.
+    const stopped = node === undefined || status?.role === "master" ? [] : [node];
     return [
+      // Otherwise the supervisor starts them before `up` does, which then reports that it has started nothing.
+      { do: "set-desired-state", nodes: [id, ...stopped], up: false },
       createStopStep(id, "kill"),
       {
         do: "mark-standby",
         nodes: node === undefined ? [id] : [id, node],
         marker: { state: "promoted", of },
       },
+      ...stopped.map((each) => createStopStep(each)),
+      // This comes last, because a repeated `up` skips a host whose Sentinel has the epoch.
       { do: "set-initial-master", node: id, initialMaster },
-      ...(node === undefined ? [] : [createStopStep(node)]),
     ];
   });
 }
