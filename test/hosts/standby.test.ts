@@ -5,7 +5,7 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { getWriterTarget, HostWriters } from "../support/host-writers.ts";
 import { getWorkstationAddress, startBucket } from "../support/hosts-bucket.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
-import { ALL_HOSTS, CAN_INJECT_FAULTS, controlHost, restoreHosts } from "../support/test-hosts.ts";
+import { ALL_HOSTS, CAN_INJECT_FAULTS, controlHost, restoreHosts, runOnHost } from "../support/test-hosts.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 /** Returns the full name of the cluster whose archive is the only one of another cluster. */
@@ -55,6 +55,9 @@ it.runIf(CAN_INJECT_FAULTS && ALL_HOSTS.length >= 6)(
     second.configure(JSON.stringify({ hosts, backup }));
     await second.run("clean", "--yes");
     const source = await findOtherName(second);
+    second.configure(JSON.stringify({ hosts, ...follow("mistyped") }));
+    expect((await second.run("up", "--yes")).err).toContain(`specify one of ${source}`);
+    expect((await runOnHost(hosts[0]!, "test", "-e", `/etc/vedette/${second.name}`)).code).toBe(1);
     second.configure(JSON.stringify({ hosts, ...follow(source) }));
     onTestFinished(() => second.destroy());
     await second.vedette("up", "--yes", "--credentials-from", source);
