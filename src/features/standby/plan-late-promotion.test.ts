@@ -12,7 +12,7 @@ const STOPPED = { up: false, master: null };
 function plan(
   sentinel: Partial<SentinelStatus>,
   node: Partial<RedisStatus> | null,
-  { epoch = 0, hasConfig = true, isExcluded = false } = {},
+  { epoch = 0, otherEpoch = 1, hasConfig = true, isExcluded = false } = {},
 ) {
   const { topology, snapshot } = buildHostsSnapshot();
   const [first, ...others] = topology.redis.nodes;
@@ -21,7 +21,7 @@ function plan(
   const sentinels = topology.sentinel.nodes.map(({ id }) => ({
     node: id,
     master: null,
-    ...(id === SENTINEL ? { epoch, hasConfig } : { epoch: 1, hasConfig: true }),
+    ...(id === SENTINEL ? { epoch, hasConfig } : { epoch: otherEpoch, hasConfig: true }),
   }));
   return planLatePromotion(
     { ...topology, redis } as typeof topology,
@@ -77,4 +77,8 @@ it("removes the marker of a returned node that has become the master, without st
     { do: "mark-standby", nodes: [SENTINEL, "redis-c"] },
     { do: "set-initial-master", node: SENTINEL },
   ]);
+});
+
+it("leaves the choice of the master to an ordinary start if no Sentinel has the promotion's epoch", () => {
+  expect(plan(STOPPED, {}, { otherEpoch: 0 })).toEqual([]);
 });

@@ -196,6 +196,8 @@ export function planLatePromotion(
   const master = topology.redis.nodes.find(({ id }) => id === promotion?.node) ?? topology.redis.nodes[0];
   const epoch = promotion?.epoch ?? 0;
   const initialMaster = { master: { host: master.host, port: master.port }, epoch };
+  // If every Sentinel has lost its state, the promoted node may have stopped being the master long ago.
+  const hasEpoch = onDisk.sentinels.some((each) => each.epoch >= epoch);
   return topology.sentinel.nodes.flatMap(({ id, hostName }): Step[] => {
     if (snapshot.excludedNodes?.has(id) === true) return [];
     if (onDisk.sentinels.some((each) => each.node === id && each.epoch >= epoch)) return [];
@@ -203,6 +205,7 @@ export function planLatePromotion(
     const status = snapshot.nodes.find((each) => each.node === node);
     // A standby's Sentinel is stopped or monitors nothing. Its node is parked only if it has restarted.
     const isIdle =
+      hasEpoch &&
       onDisk.sentinels.some((each) => each.node === id && each.hasConfig) &&
       snapshot.sentinels.some((each) => each.node === id && each.master === null);
     if (!isIdle && status?.replicaOf?.port !== PARKED_ADDRESS.port) return [];
