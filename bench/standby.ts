@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { pollUntil } from "../src/base/clock.ts";
 import { withNodeConnection } from "../src/engine/context.ts";
+import { STANDBY_PROGRESS_RECORD } from "../src/state/standby-records.ts";
 import { DATABASES } from "../test/workload/actions.ts";
 import type { WorkloadShape } from "../test/workload/application.ts";
 import { requireMaster, withServer } from "../test/workload/cluster-access.ts";
@@ -43,17 +44,18 @@ async function measureStandby(
 ): Promise<Measurement[]> {
   const s3 = `{ url: "s3://${BUCKET}/${name}", endpoint: "${endpoint}" }`;
   const yaml = `${PRODUCTION_YAML}backup: { pointInTime: true, s3: ${s3}, cacheDatabases: [${DATABASES.page}] }\n`;
-  // Both sites share this machine, so a full resync is slow, and needs a large buffer.
-  const config = { maxmemory: "0", "client-output-buffer-limit": "replica 1gb 1gb 60" };
   const createSite = (more: string): Promise<ManagedCluster> =>
-    ManagedCluster.create(bench.cleanup, config, yaml + more, 1);
+    ManagedCluster.create(bench.cleanup, { maxmemory: "0" }, yaml + more, 1);
   const source = await startWorkload(bench, shape, `${yaml}name: ${name}\n`);
+  // Both sites share this machine, where a standby that starts under load may never catch up.
+  await source.clients.stop();
   await source.cluster.runCommand("backup", "archive");
   const standby = await createSite(`name: standby\nstandby: { of: ${name} }\n`);
   bench.log(`the standby has caught up after ${Math.round(await standby.timeCommand("up"))} ms`);
   await standby.runCommand("health", "--wait", "10m");
 
-  const { lags, writtenMb } = await sampleLag(bench, source, standby);
+  source.clients.start();
+  const { lags, archiveLags, writtenMb } = await sampleLag(bench, source, standby);
   const feederMb = await readFeederPeakMb(standby);
   bench.log(`longest lag: ${Math.max(...lags)} ms; feeder: ${Math.round(feederMb)} MB`);
   await source.clients.stop();
@@ -75,6 +77,7 @@ async function measureStandby(
   const rate = `${(writtenMb / (bench.workloadMs / 1000)).toFixed(1)} MB/s`;
   return [
     createMeasurement("standby", `longest lag with ${size} at ${rate}`, "ms", [Math.max(...lags)], {
+      baseline: { label: "the lag of the source's archive", samples: [Math.max(...archiveLags)] },
       targets: [atMost(2 * standby.topology.backup.archiveIntervalMs)],
     }),
     createMeasurement("standby", `peak memory of the feeder with ${size}`, "MB", [feederMb], {
@@ -87,12 +90,12 @@ async function measureStandby(
   ];
 }
 
-/** Writes the time at the source, and samples how old that key is on the standby's slowest node, in ms. */
+/** Writes the time at the source, and samples how old that key is on the standby's slowest node, and the archive's end, in ms. */
 async function sampleLag(
   { workloadMs, cleanup }: BenchContext,
   { access }: WorkloadSetup,
   standby: ManagedCluster,
-): Promise<{ lags: number[]; writtenMb: number }> {
+): Promise<{ lags: number[]; archiveLags: number[]; writtenMb: number }> {
   const ctx = standby.createContext();
   const readTime = (node: string): Promise<unknown> =>
     withNodeConnection(ctx, node, (redis) => redis.call("GET", TIME_KEY), 30_000);
@@ -100,14 +103,16 @@ async function sampleLag(
     const readOffset = async (): Promise<number> =>
       Number(/^master_repl_offset:(\d+)/m.exec(await redis.info("replication"))?.[1]);
     const [startedAt, firstOffset] = [Date.now(), await readOffset()];
-    const lags: number[] = [];
+    const [lags, archiveLags]: [number[], number[]] = [[], []];
     while (Date.now() - startedAt < workloadMs) {
       await redis.set(TIME_KEY, Date.now());
       const times = await Promise.all(ctx.topology.redis.nodes.map(({ id }) => readTime(id)));
       lags.push(Date.now() - Math.min(...times.map((time) => Number(time ?? startedAt))));
+      const progress = await ctx.runtime.store.read(STANDBY_PROGRESS_RECORD);
+      archiveLags.push(Date.now() - Math.max(startedAt, progress?.archive?.until ?? 0));
       await delay(SAMPLE_INTERVAL_MS, undefined, { signal: cleanup.interrupted }); // allow-sleep: the sampling interval
     }
-    return { lags, writtenMb: ((await readOffset()) - firstOffset) / BYTES_PER_MB };
+    return { lags, archiveLags, writtenMb: ((await readOffset()) - firstOffset) / BYTES_PER_MB };
   });
 }
 
