@@ -6,7 +6,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { generateIdentity, identityToRecipient } from "age-encryption";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
 
 const [cli, directory] = process.argv.slice(2);
 process.chdir(directory);
@@ -118,7 +118,7 @@ async function record() {
   };
 }
 
-const identity = await generateIdentity();
+const identity = await generateX25519Identity();
 writeFileSync("throwaway-identity.txt", `${identity}\n`, { mode: 0o600 });
 writeFileSync(
   "vedette.yaml",

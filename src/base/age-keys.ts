@@ -12,6 +12,11 @@ const KEY_BYTES = new Map([
   ["age-secret-key-pq-", 32],
 ]);
 
+/** Returns true if only some of the recipients are post-quantum ones. age refuses to encrypt for such a list. */
+export function hasMixedRecipients(recipients: readonly string[]): boolean {
+  return new Set(recipients.map((each) => /^age1(?:tag)?pq1/.test(each))).size > 1;
+}
+
 /** Returns true for a recipient or an identity with a supported type, the right length and a correct checksum. */
 export function isValidAgeKey(text: string): boolean {
   const decoded = bech32.decodeUnsafe(text, false);

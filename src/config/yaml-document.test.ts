@@ -1,5 +1,5 @@
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { describe, expect, it } from "vitest";
+import { generateIdentity, identityToRecipient } from "../../test/support/age-keys.ts";
 import { listTopologyProblems } from "../../test/support/topology-text.ts";
 
 describe("an unquoted value that starts with *", () => {

@@ -1,8 +1,8 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it, onTestFinished } from "vitest";
 import { getBackupDir } from "../../src/config/topology.ts";
+import { generateIdentity, identityToRecipient } from "../support/age-keys.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
 import { HAS_HOSTS, runScriptOnHost } from "../support/test-hosts.ts";
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { generateIdentity, identityToRecipient } from "../support/age-keys.ts";
 import { getWriterTarget, HostWriters } from "../support/host-writers.ts";
 import { getWorkstationAddress, startBucket } from "../support/hosts-bucket.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";

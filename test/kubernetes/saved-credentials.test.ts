@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it, onTestFinished } from "vitest";
+import { generateIdentity, identityToRecipient } from "../support/age-keys.ts";
 import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes-cluster.ts";
 
 it("gives a replacement in another namespace the lost cluster's passwords and CA", async () => {

@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import type { StatusJson } from "../../src/cluster/status-json.ts";
 import { CONTAINER_PID_FILE } from "../../src/render/node-start-env.ts";
+import { generateIdentity, identityToRecipient } from "../support/age-keys.ts";
 import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes-cluster.ts";
 
 /** See gitops.test.ts. This machine must reach the bucket too. */

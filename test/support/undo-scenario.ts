@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect } from "vitest";
+import { generateIdentity, identityToRecipient } from "./age-keys.ts";
 import { runVedetteAsync } from "./cli.ts";
 import { formatTime, getUnixTime, waitForNextSecond } from "./next-second.ts";
 import { openTerminal } from "./terminal-session.ts";

@@ -17,7 +17,7 @@ import { parseS3Url, formatS3Url, type S3Settings } from "../s3-url.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { zodRequirementError, stringSchema, booleanSchema } from "../value-schemas.ts";
 import { tryOrNull } from "../../base/errors.ts";
-import { isValidAgeKey } from "../../base/age-keys.ts";
+import { hasMixedRecipients, isValidAgeKey } from "../../base/age-keys.ts";
 import { hasPrivateKey } from "../../base/private-keys.ts";
 import { VARIABLE_PATTERN } from "../../base/path-spelling.ts";
 
@@ -64,15 +64,19 @@ function describeInvalidRecipient(value: unknown): string {
 }
 
 const createRecipientsSchema = () =>
-  z.array(
-    z
-      .string(zodRequirementError("be an age public key that starts with age1"))
-      .refine((text) => RECIPIENT_PATTERN.test(text) && isValidAgeKey(text), {
-        error: ({ input }) => describeInvalidRecipient(input),
-      })
-      .meta({ pattern: RECIPIENT_PATTERN.source }),
-    zodRequirementError("be a list of age recipients"),
-  );
+  z
+    .array(
+      z
+        .string(zodRequirementError("be an age public key that starts with age1"))
+        .refine((text) => RECIPIENT_PATTERN.test(text) && isValidAgeKey(text), {
+          error: ({ input }) => describeInvalidRecipient(input),
+        })
+        .meta({ pattern: RECIPIENT_PATTERN.source }),
+      zodRequirementError("be a list of age recipients"),
+    )
+    .refine((recipients) => !hasMixedRecipients(recipients), {
+      error: "mixes post-quantum keys (age1pq1...) with others, which age refuses; keep only one kind",
+    });
 
 const s3Section = defineSection(
   {

@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, expect, it } from "vitest";
+import { generateIdentity, identityToRecipient } from "../../../test/support/age-keys.ts";
 import { createSilentIo } from "../../../test/support/cli.ts";
 import { listTopologyProblems } from "../../../test/support/topology-text.ts";
 import { UsageError } from "../../base/errors.ts";

@@ -2,8 +2,9 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { generateHybridIdentity, generateIdentity } from "age-encryption";
+import { generateHybridIdentity, identityToRecipient } from "age-encryption";
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { generateIdentity } from "../../../test/support/age-keys.ts";
 import { createSilentIo } from "../../../test/support/cli.ts";
 import { createCertificateAuthority, issueCertificate } from "../../certificates/certificate-authority.ts";
 import { loadTopology } from "../../config/load-topology.ts";
@@ -76,6 +77,16 @@ it("reports only the refusal for a secret key in place of its file", async () =>
   );
   expect(output.match(/security\.certificates\./g)).toHaveLength(3);
   expect(output).not.toContain(key.slice(16, 26));
+});
+
+it("accepts post-quantum recipients, but not together with others", async () => {
+  const [hybrid, classic] = await Promise.all(
+    [generateHybridIdentity, generateIdentity].map(async (generate) => identityToRecipient(await generate())),
+  );
+  const load = (recipients: string) => () =>
+    loadTopology(writeProject(`backup: { recipients: [${recipients}] }`, {}), dir);
+  expect(load(`${hybrid}`)).not.toThrow();
+  expect(load(`${hybrid}, ${classic}`)).toThrow("keep only one kind");
 });
 
 describe("an identity file", () => {

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it, onTestFinished } from "vitest";
 import { formatArchiveTime } from "../../../src/features/archive/archive-chain.ts";
+import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it, onTestFinished } from "vitest";
 import { listOpenIncidents, toIncidentJson } from "../../../src/cluster/incident.ts";
 import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
 import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
 import { AOF_ARCHIVE_POSITION_RECORD, KEY_COUNT_BASELINE_RECORD } from "../../../src/state/state-records.ts";
+import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { asScheduledJob } from "../../support/scheduled-job.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";

@@ -1,6 +1,5 @@
 import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { getErrorCode } from "../../../src/base/errors.ts";
 import { systemClock } from "../../../src/base/clock.ts";
@@ -15,6 +14,7 @@ import { createBackup } from "../../../src/features/backup/create-backup.ts";
 import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
 import { getTaskHardLinkDir } from "../../../src/runtimes/interface/node-data.ts";
+import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";

@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it, onTestFinished } from "vitest";
 import { parse, stringify } from "yaml";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { loadTopology } from "../../../src/config/load-topology.ts";
 import { readSecrets } from "../../../src/runtimes/control-plane/secrets/cluster-secrets.ts";
+import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
 import { createRunner, prepareLostCluster } from "../../support/lost-cluster.ts";

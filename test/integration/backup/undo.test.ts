@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
 import { connectNode, requireNode } from "../../../src/engine/context.ts";
 import type { WriteCountsJson } from "../../../src/features/undo/writes-json.ts";
@@ -11,6 +10,7 @@ import { matchesKeyPattern } from "../../../src/redis/key-pattern.ts";
 import { getProcessIdentity } from "../../../src/state/process-identity.ts";
 import { parseMarkdownPage } from "../../markdown.ts";
 import { readRepoFile } from "../../repo-files.ts";
+import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { readAllTypes, writeAllTypes } from "../../support/all-types.ts";
 import { runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
 import { isCommandField, readDocumentedFields } from "../../support/documented-fields.ts";

@@ -2,8 +2,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { generateIdentity } from "age-encryption";
 import { parse } from "yaml";
+import { generateIdentity } from "../../support/age-keys.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { openTerminal } from "../../support/terminal-session.ts";
 import { loadTopology } from "../../../src/config/load-topology.ts";

@@ -1,11 +1,11 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { Redis } from "ioredis";
 import { expect, it, onTestFinished } from "vitest";
 import { loadSavedCredentials } from "../../../src/features/backup/credentials/load-credentials.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
+import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

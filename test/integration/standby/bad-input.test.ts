@@ -3,10 +3,10 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "nod
 import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it } from "vitest";
 import type { ArchiveChain } from "../../../src/features/archive/archive-chain.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
+import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 import {

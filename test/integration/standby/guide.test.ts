@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it } from "vitest";
 import { parse, stringify } from "yaml";
 import { removeTree } from "../../../src/state/state-files.ts";
+import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { readBlocks } from "../../support/recovery-guides.ts";

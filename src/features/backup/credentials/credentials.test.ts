@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, it, onTestFinished } from "vitest";
+import { generateIdentity, identityToRecipient } from "../../../../test/support/age-keys.ts";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";

@@ -2,8 +2,8 @@ import { randomBytes } from "node:crypto";
 import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { describe, expect, it } from "vitest";
+import { generateIdentity, identityToRecipient } from "../../../../test/support/age-keys.ts";
 import { ChecksumStream, pipeWithCleanup } from "./checksum-stream.ts";
 import { encodeBackupStream, getEncodingSuffix, decodeBackupStream } from "./backup-encoding.ts";
 
