@@ -11,11 +11,6 @@ import { POD_IDENTITY_FILE } from "../../../render/kubernetes/pod-paths.ts";
 import { STREAM_CHUNK_BYTES, pipeWithCleanup } from "./checksum-stream.ts";
 import type { Topology } from "../../../config/topology.ts";
 
-/** The start of the last line of an age header (age-encryption.org/v1). */
-const HEADER_END = "\n--- ";
-/** The maximum size of an age header, in bytes. A header needs a few hundred bytes per recipient. */
-const MAX_HEADER_BYTES = 1024 * 1024;
-
 /** The compression and encryption of a backup's data. */
 export interface BackupEncoding {
   compression: BackupCompression;
@@ -107,8 +102,7 @@ async function decrypt(stored: Readable, file: string, identities: readonly stri
   if (identities.length === 0) throw createMissingAgeIdentityError(`decrypting ${file}`);
   const { decryptWithAge } = await import("./age-encryption.ts");
   try {
-    const limited = Readable.from(limitHeaderSize(stored), { objectMode: false });
-    const plain = await decryptWithAge(identities, toWeb(limited));
+    const plain = await decryptWithAge(identities, toWeb(stored));
     if (plain !== null) return fromWeb(plain);
   } catch (cause) {
     stored.destroy();
@@ -124,26 +118,6 @@ async function decrypt(stored: Readable, file: string, identities: readonly stri
       next: advise`if ${setting("backup.recipients")} has changed since, use the key of that time; ${IDENTITY_ADVICE}`,
     },
   );
-}
-
-/**
- * Passes an age stream through, but fails if its header exceeds `MAX_HEADER_BYTES`. The age library streams
- * the payload but buffers the header without a limit.
- */
-async function* limitHeaderSize(stored: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let header: Buffer | null = Buffer.alloc(0);
-  for await (const chunk of stored) {
-    if (header === null) {
-      yield chunk;
-      continue;
-    }
-    header = Buffer.concat([header, chunk]);
-    if (header.includes(HEADER_END)) {
-      yield header;
-      header = null;
-    } else if (header.length > MAX_HEADER_BYTES) throw new Error("the file has no valid age header");
-  }
-  if (header !== null) yield header;
 }
 
 /** Keeps a stream that fails while the age library loads from crashing the process. Its reader gets the error. */
