@@ -27,6 +27,8 @@ export interface SourceArchiveEnd {
   intervalMs: number;
   /** The `maxmemory` of the source's master; 0 for none. Absent if unknown. */
   maxMemoryBytes?: number | undefined;
+  /** Its `maxmemory-policy`. Absent if unknown. */
+  evictionPolicy?: string | undefined;
   /** True if `vedette down` has archived the source's last write. */
   isFinal: boolean;
 }

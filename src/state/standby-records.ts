@@ -41,6 +41,7 @@ export const STANDBY_PROGRESS_RECORD: StateRecord<StandbyProgress> = {
         changedAt: z.number(),
         intervalMs: z.number(),
         maxMemoryBytes: z.number().optional(),
+        evictionPolicy: z.string().optional(),
         isFinal: z.boolean(),
       })
       .nullable(),

@@ -69,6 +69,8 @@ const chainFieldsSchema = z.object({
   redisVersion: z.string().nullable(),
   /** The master's `maxmemory` at the last run; 0 for none. Absent if unknown. */
   maxMemoryBytes: countSchema.optional(),
+  /** Its `maxmemory-policy` at that run. Absent if unknown. */
+  evictionPolicy: displayTextSchema.optional(),
   compression: z.enum(BACKUP_COMPRESSIONS),
   encryption: z.literal("age").nullable(),
   /** Identifies the public keys of an encrypted chain; see `toChainEncoding`. Absent in older manifests. */

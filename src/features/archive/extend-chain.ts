@@ -285,14 +285,15 @@ function hasAofGap(before: AofStatus, aofStatus: AofStatus, node: RedisNode): bo
   );
 }
 
-/** Returns the settings that each run records for a standby. Without a master, the memory limit stays as it was recorded. */
+/** Returns the settings that each run records for a standby. Without a master, the memory settings stay as they were recorded. */
 export function getSourceSettings({
   ctx,
   snapshot: { nodes, master },
-}: AofArchiveRunContext): Pick<ArchiveChain, "intervalMs" | "maxMemoryBytes"> {
-  const maxMemoryBytes = nodes.find(({ node }) => node === master?.node)?.maxMemoryBytes ?? null;
+}: AofArchiveRunContext): Pick<ArchiveChain, "intervalMs" | "maxMemoryBytes" | "evictionPolicy"> {
+  const { maxMemoryBytes, evictionPolicy } = nodes.find(({ node }) => node === master?.node) ?? {};
   const intervalMs = ctx.topology.backup.archiveIntervalMs;
-  return maxMemoryBytes === null ? { intervalMs } : { intervalMs, maxMemoryBytes };
+  if (maxMemoryBytes == null || evictionPolicy == null) return { intervalMs };
+  return { intervalMs, maxMemoryBytes, evictionPolicy };
 }
 
 /** Returns the base that a node would load now. */

@@ -43,11 +43,7 @@ export function parseHeaderNumber(header: Buffer, field: "used-mem" | "ctime"): 
  * Returns true if data of `usedBytes` is within a node's `maxmemory` (0 for none), or the source is known to have no higher
  * limit. A full cache is always near its limit, and a replica is often slightly above it.
  */
-export function canHoldData(
-  usedBytes: number,
-  maxMemoryBytes: number,
-  sourceLimit: number | undefined,
-): boolean {
+function canHoldData(usedBytes: number, maxMemoryBytes: number, sourceLimit: number | undefined): boolean {
   return maxMemoryBytes === 0 || Math.min(usedBytes, sourceLimit || Infinity) <= maxMemoryBytes;
 }
 

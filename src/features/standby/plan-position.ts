@@ -66,6 +66,7 @@ export function toArchiveEnd(
     changedAt: previous?.archive?.mark === mark ? previous.archive.changedAt : isWatched ? now : seenAt,
     intervalMs: latest.intervalMs ?? defaultIntervalMs,
     maxMemoryBytes: latest.maxMemoryBytes,
+    evictionPolicy: latest.evictionPolicy,
     isFinal: latest.isFinal === true && latest.ended === null,
   };
 }

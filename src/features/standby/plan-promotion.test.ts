@@ -82,6 +82,27 @@ describe("selecting the node to promote", () => {
       (isRefused ? promotion : promotion.not).toThrow("would evict keys");
     },
   );
+
+  it.each([
+    ["noeviction", "allkeys-lru", true],
+    ["volatile-lru", "allkeys-lru", true],
+    ["volatile-lru", "volatile-lru", false],
+    ["allkeys-lfu", "allkeys-lru", false],
+    ["noeviction", "noeviction", false],
+  ])(
+    "refuses a node above the maxmemory of both sites, if the source has %s and the node %s: %s",
+    (sourcePolicy, evictionPolicy, isRefused) => {
+      const { topology, snapshot } = buildStandbyCluster();
+      Object.assign(snapshot.standby!.progress!.archive!, {
+        maxMemoryBytes: 100,
+        evictionPolicy: sourcePolicy,
+      });
+      for (const node of snapshot.nodes)
+        Object.assign(node, { memoryBytes: 150, maxMemoryBytes: 100, evictionPolicy });
+      const promotion = expect(() => selectPromotedNode(topology, snapshot));
+      (isRefused ? promotion : promotion.not).toThrow("would evict keys");
+    },
+  );
 });
 
 describe("the steps of a promotion", () => {

@@ -2,7 +2,7 @@ import { createRefusalError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatBytes, formatDuration, formatUtcTime } from "../../base/units.ts";
 import { hasDiverged } from "../../cluster/divergence.ts";
-import { canEvictKeys } from "../../cluster/eviction.ts";
+import { estimateEvictedBytes } from "../../cluster/eviction.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import {
   getSilenceLimitMs,
@@ -17,7 +17,6 @@ import { listAllNodes, type NodeId, type Topology } from "../../config/topology.
 import { createStopStep, SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
-import { canHoldData } from "./plan-capacity.ts";
 
 export type Promotion = NonNullable<StandbyRecord["promotion"]>;
 
@@ -90,11 +89,13 @@ export function selectPromotedNode(topology: Topology, snapshot: Snapshot): Omit
       advise`run ${vedette`up`}, then ${vedette`status`}`,
     );
   const { status, position } = best;
-  const [usedBytes, limit] = [status.memoryBytes ?? Infinity, status.maxMemoryBytes ?? 0];
-  if (canEvictKeys(status) && !canHoldData(usedBytes, limit, progress?.archive?.maxMemoryBytes))
+  // A source above its own limit keeps the keys that its policy cannot evict.
+  const { maxMemoryBytes = null, evictionPolicy = status.evictionPolicy } = progress?.archive ?? {};
+  const source = { maxMemoryBytes, evictionPolicy, memoryBytes: status.memoryBytes ?? Infinity };
+  if (estimateEvictedBytes(status, source) > 0)
     throw createRefusalError(
-      `${action}: ${status.node} would evict keys, because it has more than its maxmemory of ${formatBytes(limit)}`,
-      advise`give the standby the source's maxmemory, and run ${vedette`up`}`,
+      `${action}: ${status.node} would evict keys, because it has more than its maxmemory of ${formatBytes(status.maxMemoryBytes ?? 0)}`,
+      advise`give the standby the source's maxmemory and maxmemory-policy, and run ${vedette`up`}`,
     );
   return {
     node: status.node,
