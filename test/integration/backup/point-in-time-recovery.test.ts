@@ -12,6 +12,7 @@ import { readAofChainCatalog, writeAofChainManifest } from "../../../src/feature
 import { StoreFullError } from "../../../src/features/backup/store/store-space.ts";
 import { createBackup } from "../../../src/features/backup/create-backup.ts";
 import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
+import { getBackupStoreLocation } from "../../../src/config/topology.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
 import { getTaskHardLinkDir } from "../../../src/runtimes/interface/node-data.ts";
 import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
@@ -521,6 +522,8 @@ describe("AOF archive", () => {
   });
 
   it("leaves no gap when its source, and then the whole cluster, restarts after some rewrites", async () => {
+    // `down` archives to the configured store, and releases the files that any other store would need.
+    store = new DirectoryBackupStore(getBackupStoreLocation(cluster.topology));
     const { node } = await runArchiver();
     await rewriteAll();
     await archiveUpTo(getUnixTime());
