@@ -65,7 +65,10 @@ export const cleanHostsOperation: Operation<
     const hosts = (await findClusterHosts(invocation, sessions)).map((host) =>
       planCleanup(invocation.topology.name, host),
     );
-    const question = { text: "This deletes all cluster data on every host.", answer: "name" } as const;
+    const question = {
+      text: "This deletes all cluster data on every host, including safety copies.",
+      answer: "name",
+    } as const;
     return { plan: { hosts }, question: hosts.length === 0 ? null : question };
   },
 

@@ -76,7 +76,10 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
     if (resources.length === 0) return { plan: { resources, steps: [] }, question: null };
     return {
       plan: { resources, steps: await getCleanSteps(ctx, resources) },
-      question: { text: "This deletes all cluster data on every node.", answer: "name" },
+      question: {
+        text: "This deletes all cluster data on every node, including safety copies.",
+        answer: "name",
+      },
     };
   },
   run: async (ctx, _, { resources }) => {
