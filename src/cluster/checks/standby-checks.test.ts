@@ -107,3 +107,21 @@ it("names the setting that ends a resync loop between the standby's nodes", () =
     expect.stringContaining("client-output-buffer-limit"),
   ]);
 });
+
+it("does not advise the deletion of a standby that has safety copies", () => {
+  const { topology, snapshot } = buildStandbyCluster({
+    credentials: { differing: ["the CA"], wereSame: true },
+  });
+  const copy = {
+    id: "copy",
+    node: "redis-1",
+    createdAt: FIXTURE_NOW,
+    format: "aof",
+    bytes: 1,
+    label: null,
+  } as const;
+  const safetyCopies = [{ ...copy, expiresAt: FIXTURE_NOW + 1, isEmpty: false, evidence: null }];
+  const [finding] = evaluateFindings(topology, { ...snapshot, safetyCopies });
+  expect(finding?.action).toContain("safety copies");
+  expect(finding?.action).not.toContain("vedette clean");
+});

@@ -12,7 +12,7 @@ import {
 import { formatUtcTime } from "../../base/units.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import type { RedisStatus } from "../snapshot.ts";
+import type { RedisStatus, Snapshot } from "../snapshot.ts";
 import {
   getSilenceLimitMs,
   isReportCurrent,
@@ -44,7 +44,7 @@ export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus)
   const phase = checkPhase(standby, snapshot.observedAt);
   return [
     ...(phase === null ? checkProgress(standby, snapshot.observedAt) : [phase]),
-    checkCredentials(standby, snapshot.observedAt),
+    checkCredentials(standby, snapshot),
     ...checkDataNodes(view).map((finding) => adaptAdvice(finding, standby.progress)),
     ...checkLinks(snapshot.nodes, standby.progress),
   ].filter((finding) => finding !== null);
@@ -137,17 +137,23 @@ function checkLag(progress: StandbyProgress): Finding | null {
 }
 
 /** A standby that has never had its source's credentials may have its own on purpose. */
-function checkCredentials(standby: StandbyStatus, now: number): Finding | null {
+function checkCredentials(standby: StandbyStatus, snapshot: Snapshot): Finding | null {
   const { progress, source } = standby;
   const message = describeDifferingCredentials(source, progress);
   if (message === null) return null;
   const severity = progress?.credentials?.wereSame === true ? "warning" : "info";
-  // Without its source, the standby is about to be needed, and must not be deleted.
-  const action =
-    isSourceArchiving(standby, now) === true
-      ? advise`create the standby again: update the users and passwords that you supply, then run ${vedette`clean`} and ${vedette`up --credentials-from ${source}`}`
-      : advise`after a promotion, give the clients the credentials from ${vedette`connect-info`}`;
+  const action = getCredentialsAdvice(standby, snapshot);
   return createFinding("STANDBY_CREDENTIALS_DIFFER", severity, null, { message, action });
+}
+
+/** Advises a deletion only while the source runs, and if the standby has no data of its own. */
+function getCredentialsAdvice(standby: StandbyStatus, { observedAt, safetyCopies }: Snapshot): Advice {
+  if (isSourceArchiving(standby, observedAt) !== true)
+    return advise`after a promotion, give the clients the credentials from ${vedette`connect-info`}`;
+  const supplied = advise`update the users and passwords that you supply, and run ${vedette`down`} and ${vedette`up`}`;
+  if (safetyCopies?.some(({ isEmpty }) => !isEmpty) === true)
+    return advise`${supplied}; generated credentials need a new standby, so first read the safety copies in ${vedette`backup list`}, which may have writes that the source lacks`;
+  return advise`${supplied}; for generated credentials, run ${vedette`clean`} and ${vedette`up --credentials-from ${standby.source}`}`;
 }
 
 /** Says why the source's clients could not connect after a promotion. Returns null if no reason is known. */

@@ -47,7 +47,8 @@ export const STANDBY_FINDINGS = {
     severities: ["warning", "info"],
     risk: "after a promotion, the source's clients may be unable to connect",
     meaning:
-      "The standby lacks a password or the CA that its source has saved. It is a warning if they were once the same, as before a rotation at the source.",
-    action: "While the source runs, create the standby again with `vedette up --credentials-from`.",
+      "A password or the CA of the standby differs from those that its source has saved. It is a warning if they were once the same, as before a rotation at the source.",
+    action:
+      "Update the passwords that you supply. For generated ones, create the standby again while the source runs.",
   },
 } satisfies FindingTopic;

@@ -14,7 +14,7 @@ import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
 
 /**
- * Names the passwords and the CA that the source has saved, and that the standby lacks. Returns null if it has saved none.
+ * Names the passwords and the CA that the source has saved, and in which the standby differs. Returns null if it has saved none.
  *
  * @throws if the file cannot be read or decrypted
  */
@@ -40,6 +40,9 @@ export async function listDifferingCredentials(
   const users = saved.filter(({ user, password }) => own.get(user) !== password).map(({ user }) => user);
   // Only a name from the configuration is shown, because the file is untrusted.
   const known = [...new Set(users.filter((user) => own.has(user)))];
+  // A standby that was created during a rotation accepts both passwords.
+  const previous = secrets.alternatePasswords.application ?? null;
+  const hasRevokedPassword = previous !== null && previous !== passwords.previous;
   const { tls } = topology.security;
   const trusted = listFingerprints(tls === null ? "" : readFileSync(getTlsFiles(tls, "").ca, "utf8"));
   const lacksCa = listFingerprints(ca?.cert ?? "").some((each) => !trusted.includes(each));
@@ -47,6 +50,7 @@ export async function listDifferingCredentials(
     known.length > 0 &&
       (topology.security.auth === "acl" ? `the password of ${formatList(known)}` : "the password"),
     users.some((user) => !own.has(user)) && "the list of users",
+    hasRevokedPassword && "the application's previous password",
     lacksCa && "the CA",
   ].filter((name) => name !== false);
 }

@@ -1,7 +1,9 @@
-import { writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { parse, stringify } from "yaml";
+import { withNodeConnection } from "../../../src/engine/context.ts";
 import { removeTree } from "../../../src/state/state-files.ts";
 import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
@@ -113,4 +115,49 @@ it("reports a password rotation at the source until the standby is created again
   await runAt(standby, "up", "--credentials-from", name);
   const { credentials } = await waitForProgress(standby, "a comparison", (each) => "credentials" in each);
   expect(credentials).toEqual({ differing: [], wereSame: true });
+
+  await runAt(site.cluster, "rotate", "--commit", "--force");
+  const revoked = await waitFor("the revocation", findDifference, { timeoutMs: 60_000, intervalMs: 1_000 });
+  expect(revoked.message).toContain("previous password");
+}, 240_000);
+
+it("takes a changed password that the operator supplies after down and up", async () => {
+  const identity = await generateIdentity();
+  const dir = mkdtempDisposableSync(join(tmpdir(), "vedette-password-"));
+  onTestFinished(() => dir.remove());
+  const [sourceFile, standbyFile] = [join(dir.path, "source"), join(dir.path, "standby")];
+  const writePassword = (file: string, word: string) =>
+    writeFileSync(file, `${word}-long-enough-password\n`, { mode: 0o600 });
+  const backup = `, recipients: [${await identityToRecipient(identity)}]`;
+  const getOptions = (file: string) => ({ backup, yaml: `security: { auth: acl, passwordFile: ${file} }` });
+  for (const file of [sourceFile, standbyFile]) writePassword(file, "first");
+  const site = await SourceSite.start(getOptions(sourceFile));
+  await runAt(site.cluster, "backup");
+  const standby = await site.createStandby(getOptions(standbyFile));
+  await removeTree(standby.topology.stateDir);
+  const name = await findName(site.cluster, standby);
+  configureStandby(standby, name, identity);
+  await runAt(standby, "up", "--credentials-from", name);
+  const waitForDifferences = (count: number) =>
+    waitForProgress(
+      standby,
+      `${count} differences`,
+      ({ credentials }) => credentials?.differing.length === count,
+    );
+
+  writePassword(join(dir.path, "next"), "second");
+  await runAt(site.cluster, "rotate", "password", "--user", "app", "--from-file", join(dir.path, "next"));
+  await runAt(site.cluster, "rotate", "--commit", "--force");
+  await waitForDifferences(1);
+  writePassword(standbyFile, "second");
+  await runAt(standby, "down");
+  await runAt(standby, "up");
+  await waitForDifferences(0);
+  const { id } = standby.topology.redis.nodes[0];
+  const login = (word: string) =>
+    withNodeConnection(LiveCluster.open(standby.dir).ctx, id, (redis) =>
+      redis.call("AUTH", "app", `${word}-long-enough-password`),
+    );
+  expect(await login("second")).toBe("OK");
+  await expect(login("first")).rejects.toThrow("WRONGPASS");
 }, 240_000);
