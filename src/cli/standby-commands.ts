@@ -16,8 +16,12 @@ export const STANDBY_COMMANDS: readonly string[] = [
 export function assertRunsOnStandby(command: string, { name, stateDir }: Topology): void {
   const record = tryOrNull(() => readStateRecord(stateDir, STANDBY_RECORD));
   if (record === null || record.phase === "promoted" || STANDBY_COMMANDS.includes(command)) return;
+  const other =
+    command === "restore"
+      ? advise`to read one of its safety copies, run ${vedette`restore COPY --inspect`}`
+      : advise`to restart or upgrade the standby, run ${vedette`down`} and ${vedette`up`}`;
   throw createRefusalError(
     `running ${command}: ${name} is a standby of ${record.source}, so it has no master and does not change its data or the backup store`,
-    advise`run the command at the source, or ${vedette`promote`} first; to restart or upgrade the standby, run ${vedette`down`} and ${vedette`up`}`,
+    advise`run the command at the source, or ${vedette`promote`} first; ${other}`,
   );
 }

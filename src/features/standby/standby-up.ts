@@ -1,6 +1,5 @@
 import { createRefusalError, UsageError } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
-import { STANDBY_PROBLEM_ADVICE } from "../../cluster/checks/standby-checks.ts";
+import { advise, setting, vedette } from "../../base/remedy.ts";
 import type { StandbyRecord } from "../../cluster/standby-status.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -74,7 +73,8 @@ async function assertNotEncrypted(ctx: Context, source: string): Promise<void> {
   if (latest?.encryption == null) return;
   throw createRefusalError(
     `making ${ctx.topology.name} a standby: the archive of ${source} is encrypted`,
-    STANDBY_PROBLEM_ADVICE.key,
+    // A plain `up` would generate other credentials than the `--credentials-from` of this command.
+    advise`supply the private key of the source's backups in ${setting("backup.identityFile")}, and run the same command again`,
   );
 }
 

@@ -114,7 +114,9 @@ it("loads nothing with a wrong key or too little memory, and continues once the 
     config: ", maxmemory: 20mb, maxmemory-policy: allkeys-lru",
   });
   editConfig(standby, (yaml) => yaml.replace("identityFile: key.txt", "compression: gzip"));
-  expect((await runVedetteAsync(standby.dir, "up")).err).toMatch(/is encrypted; nothing was changed/);
+  expect((await runVedetteAsync(standby.dir, "up")).err).toMatch(
+    /is encrypted; nothing was changed.*the same command again/s,
+  );
 
   editConfig(standby, (yaml) => yaml.replace("compression: gzip", "identityFile: key.txt"));
   writeFileSync(join(standby.dir, "key.txt"), `${await generateIdentity()}\n`, { mode: 0o600 });

@@ -66,6 +66,9 @@ it("loses no write in a planned move and the move back, and keeps the old site's
   });
   expect(await runAt(first, "backup", "list")).toContain("restore COPY --inspect");
   const [{ id }] = await copies();
+  expect((await runVedetteAsync(first.dir, "restore", id, "--keys", "*")).err).toContain(
+    "restore COPY --inspect",
+  );
   expect((await runAt(first, "restore", id, "--inspect", "--", "GET", "n")).trim()).toBe(
     String(await outbound.last),
   );
