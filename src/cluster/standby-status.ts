@@ -62,9 +62,9 @@ export interface StandbyProgress {
   problem: { kind: StandbyProblemKind; message: string } | null;
   /**
    * Names the source's saved passwords and CA that the standby lacks. `wereSame` is true if it has once had them all.
-   * Absent until they have been compared.
+   * `error` says why the last comparison has failed. Absent if the source has saved none.
    */
-  credentials?: { differing: string[]; wereSame: boolean } | undefined;
+  credentials?: { differing: string[]; wereSame: boolean; error?: string | undefined } | undefined;
 }
 
 /** Makes a cluster a standby, or records that it was promoted. */

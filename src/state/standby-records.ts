@@ -59,7 +59,9 @@ export const STANDBY_PROGRESS_RECORD: StateRecord<StandbyProgress> = {
     isCaughtUp: z.boolean(),
     isReloading: z.boolean(),
     problem: z.object({ kind: z.enum(STANDBY_PROBLEM_KINDS), message: z.string() }).nullable(),
-    credentials: z.object({ differing: z.array(z.string()), wereSame: z.boolean() }).optional(),
+    credentials: z
+      .object({ differing: z.array(z.string()), wereSame: z.boolean(), error: z.string().optional() })
+      .optional(),
   }),
   merge: (preferred, other) => (other.at > preferred.at ? other : preferred),
 };

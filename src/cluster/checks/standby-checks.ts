@@ -140,8 +140,15 @@ function checkLag(progress: StandbyProgress): Finding | null {
 function checkCredentials(standby: StandbyStatus, snapshot: Snapshot): Finding | null {
   const { progress, source } = standby;
   const message = describeDifferingCredentials(source, progress);
+  const { wereSame = false, error = null } = progress?.credentials ?? {};
+  const severity = wereSame ? "warning" : "info";
+  // A new standby would need that file too.
+  if (error !== null)
+    return createFinding("STANDBY_CREDENTIALS_DIFFER", severity, null, {
+      message: `it is unknown whether the standby has the credentials of ${source}: ${error}`,
+      action: advise`check that the standby can read and decrypt the file credentials-ID.json in the store; ${vedette`backup`} at the source saves it again`,
+    });
   if (message === null) return null;
-  const severity = progress?.credentials?.wereSame === true ? "warning" : "info";
   const action = getCredentialsAdvice(standby, snapshot);
   return createFinding("STANDBY_CREDENTIALS_DIFFER", severity, null, { message, action });
 }
@@ -153,7 +160,7 @@ function getCredentialsAdvice(standby: StandbyStatus, { observedAt, safetyCopies
   const supplied = advise`update the users and passwords that you supply, and run ${vedette`down`} and ${vedette`up`}`;
   if (safetyCopies?.some(({ isEmpty }) => !isEmpty) === true)
     return advise`${supplied}; generated credentials need a new standby, so first read the safety copies in ${vedette`backup list`}, which may have writes that the source lacks`;
-  return advise`${supplied}; for generated credentials, run ${vedette`clean`} and ${vedette`up --credentials-from ${standby.source}`}`;
+  return advise`${supplied}; for generated credentials, and only while the source runs, run ${vedette`clean`} and ${vedette`up --credentials-from ${standby.source}`}`;
 }
 
 /** Says why the source's clients could not connect after a promotion. Returns null if no reason is known. */

@@ -47,7 +47,7 @@ export const STANDBY_FINDINGS = {
     severities: ["warning", "info"],
     risk: "after a promotion, the source's clients may be unable to connect",
     meaning:
-      "A password or the CA of the standby differs from those that its source has saved. It is a warning if they were once the same, as before a rotation at the source.",
+      "A password or the CA of the standby differs from those that its source has saved, or cannot be compared with them. It is a warning if they were once the same, as before a rotation at the source.",
     action:
       "Update the passwords that you supply. For generated ones, create the standby again while the source runs.",
   },

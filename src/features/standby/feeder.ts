@@ -21,7 +21,7 @@ import {
 import { listenForReplica, type SyncRequest } from "./replica-listener.ts";
 import type { CommandRules } from "./screen-segment.ts";
 import type { SourceArchive } from "./source-archive.ts";
-import { listDifferingCredentials } from "./source-credentials.ts";
+import { compareCredentials } from "./source-credentials.ts";
 import { pointReplica, readCommandRules, readNodes, type NodeReading } from "./standby-nodes.ts";
 import { StandbyProblemError, type StandbyProblem } from "./standby-problem.ts";
 
@@ -99,7 +99,7 @@ export class Feeder {
 
   private async runPass(pooled: Context, address: Address): Promise<void> {
     await this.refreshArchive();
-    await this.compareCredentials();
+    await this.refreshCredentials();
     const nodes = await this.readLocatedNodes(pooled);
     const problem = await this.steer(nodes, address).catch(toStandbyProblem);
     await this.report(nodes, this.archiveProblem ?? problem ?? this.failure?.problem ?? null);
@@ -131,16 +131,10 @@ export class Feeder {
     }
   }
 
-  /** A failure keeps the last result. The transfers report a store or a key that fails. */
-  private async compareCredentials(): Promise<void> {
+  private async refreshCredentials(): Promise<void> {
     const { ctx, latest } = this;
-    if (latest === null || this.archiveProblem !== null || !this.isDue("credentials")) return;
-    const differing = await listDifferingCredentials(ctx, this.archive.store, latest).catch(() => null);
-    if (differing !== null)
-      this.credentials = {
-        differing,
-        wereSame: differing.length === 0 || this.credentials?.wereSame === true,
-      };
+    if (latest !== null && this.archiveProblem === null && this.isDue("credentials"))
+      this.credentials = await compareCredentials(ctx, this.archive.store, latest, this.credentials);
   }
 
   /** Adds a node's position. Without the store, a node that has not moved keeps the position of the last report. */

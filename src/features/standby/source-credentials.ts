@@ -1,7 +1,9 @@
 // A standby only compares its credentials with the source's. Adopting them would give access to anyone who can write to the store.
 import { readFileSync } from "node:fs";
+import { describeError } from "../../base/errors.ts";
 import { parseCertificates } from "../../certificates/certificate-chain.ts";
 import { formatList } from "../../cluster/cluster-view.ts";
+import type { StandbyProgress } from "../../cluster/standby-status.ts";
 import { getTlsFiles, listPasswordNames } from "../../config/settings/security-settings.ts";
 import type { Context } from "../../engine/context.ts";
 import type { ArchiveChain } from "../archive/archive-chain.ts";
@@ -13,12 +15,31 @@ import {
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
 
+type Comparison = StandbyProgress["credentials"];
+
+/** Compares the standby's credentials with those that its source has saved. A failure keeps the `last` differences. */
+export async function compareCredentials(
+  ctx: Context,
+  store: BackupStore,
+  chain: ArchiveChain,
+  last: Comparison,
+): Promise<Comparison> {
+  const wereSame = last?.wereSame === true;
+  try {
+    const differing = await listDifferingCredentials(ctx, store, chain);
+    if (differing !== null) return { differing, wereSame: wereSame || differing.length === 0 };
+    return last && { ...last, error: `${store.location} no longer has them` };
+  } catch (error) {
+    return { differing: last?.differing ?? [], wereSame, error: describeError(error) };
+  }
+}
+
 /**
  * Names the passwords and the CA that the source has saved, and in which the standby differs. Returns null if it has saved none.
  *
  * @throws if the file cannot be read or decrypted
  */
-export async function listDifferingCredentials(
+async function listDifferingCredentials(
   { topology, secrets, clock }: Context,
   store: BackupStore,
   { origin }: ArchiveChain,

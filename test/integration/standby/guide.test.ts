@@ -1,4 +1,4 @@
-import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { globSync, mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -121,7 +121,7 @@ it("reports a password rotation at the source until the standby is created again
   expect(revoked.message).toContain("previous password");
 }, 240_000);
 
-it("takes a changed password that the operator supplies after down and up", async () => {
+it("takes a changed password that the operator supplies after down and up, and reports an unreadable credentials file", async () => {
   const identity = await generateIdentity();
   const dir = mkdtempDisposableSync(join(tmpdir(), "vedette-password-"));
   onTestFinished(() => dir.remove());
@@ -160,4 +160,18 @@ it("takes a changed password that the operator supplies after down and up", asyn
     );
   expect(await login("second")).toBe("OK");
   await expect(login("first")).rejects.toThrow("WRONGPASS");
+
+  // The source's supervisor would save the file again.
+  await site.cluster.runtime.supervisor.stop(5_000);
+  writeFileSync(globSync(join(site.store, "credentials-*.json"))[0]!, "{");
+  await waitForProgress(
+    standby,
+    "a failed comparison",
+    ({ credentials }) => credentials?.error !== undefined,
+  );
+  expect((await runVedetteAsync(standby.dir, "status")).out).toContain(
+    "it is unknown whether the standby has",
+  );
+  await runAt(site.cluster, "backup");
+  await waitForProgress(standby, "a comparison", ({ credentials }) => credentials?.error === undefined);
 }, 240_000);
