@@ -65,7 +65,12 @@ export type SecurityStepKind =
   | "update-start-credentials";
 
 /** The steps that the standby feature executes. */
-export type StandbyStepKind = "mark-standby" | "record-standby" | "reset-archive" | "detach-standby";
+export type StandbyStepKind =
+  | "mark-standby"
+  | "record-standby"
+  | "reset-archive"
+  | "detach-standby"
+  | "resync-standby";
 
 /** The steps with which `down` completes the archive. */
 export type ArchiveStepKind = "archive-writes" | "archive-last-writes";

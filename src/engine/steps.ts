@@ -76,8 +76,10 @@ export type Step =
   | { do: "mark-standby"; nodes: NodeId[]; marker: StandbyMarker }
   | { do: "record-standby"; record: StandbyRecord }
   | { do: "reset-archive" }
-  /** `unsynced` are the replicas that may lack some of the new master's data. */
-  | { do: "detach-standby"; node: NodeId; replicas: NodeId[]; unsynced: NodeId[] }
+  /** `replicas` continue the history of the new master `node`. */
+  | { do: "detach-standby"; node: NodeId; replicas: NodeId[] }
+  /** `replicas` have other data than the new master `node`. */
+  | { do: "resync-standby"; node: NodeId; replicas: NodeId[] }
   | { do: "await-synced"; node: NodeId; stallTimeoutMs: number }
   /** A null `stamp` deletes all data that was ever set aside. */
   | { do: "delete-aside"; node: NodeId; stamp: number | null }
@@ -227,6 +229,8 @@ export function describeStep(step: Step): string {
       return "end the cluster's own archive, which stays in the backup store";
     case "detach-standby":
       return `make ${step.node} the master, with the other nodes as its replicas`;
+    case "resync-standby":
+      return `replace the data of ${step.replicas.join(", ")} with that of ${step.node}, and keep it as safety copies`;
     case "await-synced":
       return `wait until ${step.node} is in sync with its master and eligible for promotion`;
     case "delete-aside":

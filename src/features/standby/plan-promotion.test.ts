@@ -120,6 +120,21 @@ describe("the steps of a promotion", () => {
     expect(steps.indexOf("mark-standby")).toBeLessThan(steps.indexOf("start redis-sentinel-1"));
   });
 
+  it("replaces a node's other data only after its marker is gone, so that it keeps a safety copy", () => {
+    const { topology, snapshot } = buildStandbyCluster({}, { ...PARKED_STATUS, replId: "other" });
+    const promotion = { node: "redis-1", epoch: 3, completeUntil: null, lastWriteAt: null };
+    const record = { of: "a", source: "a", phase: "detaching", promotion } as const;
+    const steps = planPromotion(topology, record, {
+      snapshot,
+      onDisk: { redis: [], sentinels: [], positions: null },
+    });
+    expect(steps.filter((step) => /^(detach|mark|resync)/.test(step.do))).toMatchObject([
+      { do: "detach-standby", replicas: [] },
+      { do: "mark-standby" },
+      { do: "resync-standby", replicas: ["redis-2"] },
+    ]);
+  });
+
   it("neither detaches again nor resets a Sentinel that may have decided on a failover", () => {
     const steps = plan("starting", {}, [
       { node: "redis-sentinel-1", hasConfig: true, master: null, epoch: 4 },

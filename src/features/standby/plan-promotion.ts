@@ -136,14 +136,15 @@ export function planPromotion(
   // A node rejects REPLICAOF while it loads its data. The supervisor attaches it afterward.
   const replicas = others.filter(({ role, state }) => role === "replica" && state === "up");
   const unsynced = replicas.filter(({ replId, link }) => replId !== chosen?.replId || link === "sync");
+  const synced = replicas.filter((each) => !unsynced.includes(each));
+  // A node with the marker keeps no safety copy in a resync, and its data may be newer than the master's.
+  const resyncing: Step[] =
+    record.phase === "detaching" && unsynced.length > 0
+      ? [{ do: "resync-standby", node, replicas: unsynced.map((each) => each.node) }]
+      : [];
   const detaching: Step[] = [
     { do: "record-standby", record },
-    {
-      do: "detach-standby",
-      node,
-      replicas: replicas.map((each) => each.node),
-      unsynced: unsynced.map((each) => each.node),
-    },
+    { do: "detach-standby", node, replicas: synced.map((each) => each.node) },
     { do: "record-standby", record: { ...record, phase: "starting" } },
   ];
   const sentinels = topology.sentinel.nodes.map(({ id }) => id).filter(isIncluded);
@@ -165,6 +166,7 @@ export function planPromotion(
       { do: "set-initial-master", node: id, initialMaster: { master: { host, port }, epoch } },
     ]),
     { do: "mark-standby", nodes, marker: { state: "promoted", of: record.of } },
+    ...resyncing,
     ...parked.map((each) => createStopStep(each.node)),
     { do: "set-desired-state", nodes, up: true },
     ...started.map((id): Step => ({ do: "start", node: id, force: false })),

@@ -24,6 +24,7 @@ export const standbyExecutors: StepExecutors<StandbyStepKind> = {
   "record-standby": ({ runtime }, { record }) => runtime.store.write(STANDBY_RECORD, record),
   "reset-archive": resetArchive,
   "detach-standby": detachStandby,
+  "resync-standby": (ctx, step) => attachReplicas(ctx, step, true),
 };
 
 /** Forgets the position of the cluster's own archive and of an earlier source, and releases the files held for the archive. */
@@ -81,26 +82,31 @@ export function waitUntilCaughtUp(ctx: Context): Promise<void> {
   return waitForFeeder(ctx, ({ at, isCaughtUp, problem }) => at > since && isCaughtUp && problem === null);
 }
 
+/** Ends the connections of a feeder that has been suspended; see `pointReplica`. */
+const KILL_CLIENTS = ["CLIENT", "KILL", "TYPE", "normal"] as const;
+
 /** Makes a node the master. Repeating it changes nothing. */
-async function detachStandby(
-  ctx: Context,
-  { node, replicas, unsynced }: StepOf<"detach-standby">,
-): Promise<void> {
-  const master = requireNode(ctx.topology, node);
-  // This ends the connections of a feeder that has been suspended; see `pointReplica`.
-  const killClients = ["CLIENT", "KILL", "TYPE", "normal"] as const;
-  await withNodeConnection(ctx, master, async (redis) => {
-    await redis.call(...killClients);
+async function detachStandby(ctx: Context, step: StepOf<"detach-standby">): Promise<void> {
+  await withNodeConnection(ctx, step.node, async (redis) => {
+    await redis.call(...KILL_CLIENTS);
     await redis.call("REPLICAOF", "NO", "ONE");
     await redis.call("CONFIG", "REWRITE");
   });
+  await attachReplicas(ctx, step, false);
+}
+
+async function attachReplicas(
+  ctx: Context,
+  { node, replicas }: StepOf<"detach-standby" | "resync-standby">,
+  needsResync: boolean,
+): Promise<void> {
   for (const id of replicas) {
     await withNodeConnection(ctx, id, async (redis) => {
-      await redis.call(...killClients);
+      await redis.call(...KILL_CLIENTS);
       // The supervisor restores the priority once the replica is in sync.
-      if (unsynced.includes(id)) await redis.call("CONFIG", "SET", "replica-priority", "0");
+      if (needsResync) await redis.call("CONFIG", "SET", "replica-priority", "0");
     });
-    await pointReplica(ctx, id, master);
+    await pointReplica(ctx, id, requireNode(ctx.topology, node));
     await withNodeConnection(ctx, id, (redis) => redis.call("CONFIG", "REWRITE"));
   }
 }
