@@ -32,6 +32,7 @@ const CASES: Record<string, DryRunCase[]> = {
     { args: "--at 1h", needsIdleCluster: true, refusal: /supervisor.* is not running/ },
     { args: "--cancel" },
   ],
+  promote: [{ args: "", refusal: /is not a standby/ }],
   adopt: [{ args: "127.0.0.1:CLOSED_PORT", refusal: /127\.0\.0\.1/ }],
   clean: [{ args: "" }],
   "service uninstall": [{ args: "" }],

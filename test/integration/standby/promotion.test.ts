@@ -47,6 +47,8 @@ it("loses no write in a planned move and the move back, and keeps the old site's
 
   const outbound = await countUntilStopped(first);
   await runAt(first, "down");
+  await runAt(second, "promote", "--dry-run", "--yes");
+  expect((await second.observe()).standby?.phase).toBe("following");
   const { master } = await promote(second);
   expect(await second.call(master, "GET", "n")).toBe(String(await outbound.last));
   expect((await second.observe()).nodes.find(({ node }) => node === master)?.fullResyncs).toBe(2);
