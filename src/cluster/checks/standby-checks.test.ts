@@ -52,21 +52,19 @@ it("names the cause of a stop, and the time up to which the standby is complete"
 });
 
 it.each([
-  [true, archive, "warning", "vedette clean"],
-  [false, archive, "info", "vedette clean"],
+  [true, archive, "warning", "standby-behind.md"],
+  [false, archive, "info", "standby-behind.md"],
   [true, ENDED, "warning", "vedette connect-info"],
-])(
-  "reports other credentials, and advises a deletion only while the source runs (%#)",
-  (wereSame, end, severity, command) => {
-    const credentials = { differing: ["the password of app", "the CA"], wereSame };
-    const finding = evaluate(buildStandbyCluster({ archive: end, credentials })).at(-1);
-    expect(finding).toMatchObject({
-      severity,
-      message: expect.stringMatching(/in the password of app and the CA$/),
-      action: expect.stringContaining(command),
-    });
-  },
-);
+])("reports other credentials, and never advises a deletion (%#)", (wereSame, end, severity, command) => {
+  const credentials = { differing: ["the password of app", "the CA"], wereSame };
+  const finding = evaluate(buildStandbyCluster({ archive: end, credentials })).at(-1);
+  expect(finding).toMatchObject({
+    severity,
+    message: expect.stringMatching(/in the password of app and the CA$/),
+    action: expect.stringContaining(command),
+  });
+  expect(finding?.action).not.toContain("vedette clean");
+});
 
 it.each([
   ["unconfirmed", "STANDBY_STOPPED"],
@@ -106,22 +104,4 @@ it("names the setting that ends a resync loop between the standby's nodes", () =
     "REPLICA_SYNCING",
     expect.stringContaining("client-output-buffer-limit"),
   ]);
-});
-
-it("does not advise the deletion of a standby that has safety copies", () => {
-  const { topology, snapshot } = buildStandbyCluster({
-    credentials: { differing: ["the CA"], wereSame: true },
-  });
-  const copy = {
-    id: "copy",
-    node: "redis-1",
-    createdAt: FIXTURE_NOW,
-    format: "aof",
-    bytes: 1,
-    label: null,
-  } as const;
-  const safetyCopies = [{ ...copy, expiresAt: FIXTURE_NOW + 1, isEmpty: false, evidence: null }];
-  const [finding] = evaluateFindings(topology, { ...snapshot, safetyCopies });
-  expect(finding?.action).toContain("safety copies");
-  expect(finding?.action).not.toContain("vedette clean");
 });

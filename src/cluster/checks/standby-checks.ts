@@ -12,7 +12,7 @@ import {
 import { formatUtcTime } from "../../base/units.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import type { RedisStatus, Snapshot } from "../snapshot.ts";
+import type { RedisStatus } from "../snapshot.ts";
 import {
   getSilenceLimitMs,
   isReportCurrent,
@@ -44,7 +44,7 @@ export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus)
   const phase = checkPhase(standby, snapshot.observedAt);
   return [
     ...(phase === null ? checkProgress(standby, snapshot.observedAt) : [phase]),
-    checkCredentials(standby, snapshot),
+    checkCredentials(standby, snapshot.observedAt),
     ...checkDataNodes(view).map((finding) => adaptAdvice(finding, standby.progress)),
     ...checkLinks(snapshot.nodes, standby.progress),
   ].filter((finding) => finding !== null);
@@ -137,7 +137,7 @@ function checkLag(progress: StandbyProgress): Finding | null {
 }
 
 /** A standby that has never had its source's credentials may have its own on purpose. */
-function checkCredentials(standby: StandbyStatus, snapshot: Snapshot): Finding | null {
+function checkCredentials(standby: StandbyStatus, now: number): Finding | null {
   const { progress, source } = standby;
   const message = describeDifferingCredentials(source, progress);
   const { wereSame = false, error = null } = progress?.credentials ?? {};
@@ -149,18 +149,15 @@ function checkCredentials(standby: StandbyStatus, snapshot: Snapshot): Finding |
       action: advise`check that the standby can read and decrypt the file credentials-ID.json in the store; ${vedette`backup`} at the source saves it again`,
     });
   if (message === null) return null;
-  const action = getCredentialsAdvice(standby, snapshot);
+  const action = getCredentialsAdvice(standby, now);
   return createFinding("STANDBY_CREDENTIALS_DIFFER", severity, null, { message, action });
 }
 
-/** Advises a deletion only while the source runs, and if the standby has no data of its own. */
-function getCredentialsAdvice(standby: StandbyStatus, { observedAt, safetyCopies }: Snapshot): Advice {
-  if (isSourceArchiving(standby, observedAt) !== true)
-    return advise`after a promotion, give the clients the credentials from ${vedette`connect-info`}`;
-  const supplied = advise`update the users and passwords that you supply, and run ${vedette`down`} and ${vedette`up`}`;
-  if (safetyCopies?.some(({ isEmpty }) => !isEmpty) === true)
-    return advise`${supplied}; generated credentials need a new standby, so first read the safety copies in ${vedette`backup list`}, which may have writes that the source lacks`;
-  return advise`${supplied}; for generated credentials, and only while the source runs, run ${vedette`clean`} and ${vedette`up --credentials-from ${standby.source}`}`;
+/** Never advises `clean`: a site that has returned can hold writes that no safety copy lists yet. */
+function getCredentialsAdvice(standby: StandbyStatus, now: number): Advice {
+  return isSourceArchiving(standby, now) === true
+    ? advise`update the users and passwords that you supply, and run ${vedette`down`} and ${vedette`up`}; for generated credentials, create the standby again as docs/runbooks/standby-behind.md describes`
+    : advise`after a promotion, give the clients the credentials from ${vedette`connect-info`}`;
 }
 
 /** Says why the source's clients could not connect after a promotion. Returns null if no reason is known. */

@@ -49,6 +49,6 @@ export const STANDBY_FINDINGS = {
     meaning:
       "A password or the CA of the standby differs from those that its source has saved, or cannot be compared with them. It is a warning if they were once the same, as before a rotation at the source.",
     action:
-      "Update the passwords that you supply. For generated ones, create the standby again while the source runs.",
+      "Update the passwords that you supply. For generated ones, create the standby again as the runbook for `VedetteStandbyBehind` describes.",
   },
 } satisfies FindingTopic;

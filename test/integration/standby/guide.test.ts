@@ -109,8 +109,9 @@ it("reports a password rotation at the source until the standby is created again
   ).toMatchObject({
     severity: "warning",
     message: expect.stringContaining("the password of app"),
-    action: expect.stringContaining(`up --credentials-from ${name}`),
+    action: expect.stringContaining("docs/runbooks/standby-behind.md"),
   });
+  expect(JSON.parse(await runAt(standby, "backup", "list", "--json")).safetyCopies).toEqual([]);
   await runAt(standby, "clean", "--yes");
   await runAt(standby, "up", "--credentials-from", name);
   const { credentials } = await waitForProgress(standby, "a comparison", (each) => "credentials" in each);
