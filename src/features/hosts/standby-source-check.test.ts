@@ -10,21 +10,29 @@ import { createLocalHostReader } from "../../../test/support/hosts-reader.ts";
 import { expectVedetteError, stubAwsCredentials } from "../../../test/support/s3-fixtures.ts";
 import { checkNewSourceName } from "./standby-source-check.ts";
 
+type Denied = "list" | "get" | "base" | null;
+
 const SOURCE_ID = "1a2b3c4d-0000-4000-8000-000000000000";
 
 beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
 
 /** Starts a bucket with one chain of `shop-1a2b3c4d`, and returns its endpoint. */
-async function startBucket(denied: "list" | "get" | null): Promise<string> {
-  const { chain, origin } = new ArchiveFixture();
-  const manifest = JSON.stringify({ ...chain, cluster: "shop", origin: { ...origin, id: SOURCE_ID } });
+async function startBucket(denied: Denied, suffix: string): Promise<string> {
+  const fixture = new ArchiveFixture();
+  const id = "chain-20270115-080000-1a2b3c4d";
+  const chain = { ...fixture.chain, id, base: { ...fixture.chain.base, file: `${id}.base.rdb${suffix}` } };
+  const manifest = JSON.stringify({
+    ...chain,
+    cluster: "shop",
+    origin: { ...fixture.origin, id: SOURCE_ID },
+  });
   const entry = `<Contents><Key>${chain.id}.json</Key><Size>${manifest.length}</Size></Contents>`;
   const listing = `<ListBucketResult>${entry}<CommonPrefixes><Prefix>${chain.id}.</Prefix></CommonPrefixes></ListBucketResult>`;
   const server = createServer(({ url = "" }, response) => {
-    const kind = url.includes("list-type") ? "list" : "get";
+    const kind = url.includes("list-type") ? "list" : url.includes(".base.") ? "base" : "get";
     if (kind === denied) response.writeHead(403).end("<Error><Code>AccessDenied</Code></Error>");
-    else response.end(kind === "list" ? listing : manifest);
+    else response.end({ list: listing, get: manifest, base: "base" }[kind]);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
@@ -34,12 +42,15 @@ async function startBucket(denied: "list" | "get" | null): Promise<string> {
 /** @param files the host's state files, by name */
 async function check(
   of: string,
-  { denied = null as "list" | "get" | null, isDeployed = false, files = {} } = {},
+  { denied = null as Denied, suffix = "", isDeployed = false, files = {} } = {},
 ) {
   const { session, stateDir } = createLocalHostReader();
   for (const [name, value] of Object.entries(files))
     writeFileSync(join(stateDir, name), JSON.stringify(value));
-  const backup = { s3: { url: "s3://backups", endpoint: await startBucket(denied) }, pointInTime: true };
+  const backup = {
+    s3: { url: "s3://backups", endpoint: await startBucket(denied, suffix) },
+    pointInTime: true,
+  };
   const yaml = `backup: ${JSON.stringify(backup)}\nstandby: { of: ${of} }`;
   const topology = { ...createTestDeployment(yaml).topology, stateDir };
   return checkNewSourceName(topology, [{ session, deployed: isDeployed ? topology : null }], process.env);
@@ -55,13 +66,18 @@ it("refuses a mistyped name, and lists the clusters in the bucket", async () => 
   expect(next).toContain("shop-1a2b3c4d");
 });
 
+it("refuses an encrypted archive without a key", async () => {
+  const { code, next } = await expectVedetteError(check("shop", { suffix: ".age" }));
+  expect([code, next]).toEqual(["REFUSED", expect.stringContaining("backup.identityFile")]);
+});
+
 it("does not suggest the cluster's own archive", async () => {
   const files = { "cluster-id.json": { id: SOURCE_ID } };
   await expect(check("shpo", { files })).rejects.toThrow("has no archive of another cluster");
 });
 
-it.each(["list", "get"] as const)(
-  "leaves the check to a host if the workstation may not %s",
+it.each(["list", "get", "base"] as const)(
+  "leaves the check to a host if the workstation is denied the request %s",
   async (denied) => {
     expect(await check("shop", { denied })).toMatch(/cannot check standby.of shop.*AccessDenied/);
   },

@@ -2,6 +2,7 @@ import { describeError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
 import { readAofChainCatalog } from "../archive/chain-store.ts";
 import { selectSourceName } from "../standby/source-archive.ts";
+import { createSourceRefusal, findSourceProblem } from "../standby/source-check.ts";
 import { readClusterId, readStandbyRecords, type HostReader } from "./host-state-files.ts";
 import { openStoreFromWorkstation } from "./s3-credentials-check.ts";
 
@@ -9,7 +10,7 @@ import { openStoreFromWorkstation } from "./s3-credentials-check.ts";
  * Looks up a new `standby.of` in the bucket from this workstation. A host does so too, but only after the deployment.
  *
  * @returns a warning if this workstation cannot read the archive, and otherwise null
- * @throws {UsageError} unless the value selects exactly one other cluster
+ * @throws {VedetteError} unless the value selects exactly one other cluster, whose archive the configured key opens
  */
 export async function checkNewSourceName(
   topology: Topology,
@@ -37,6 +38,9 @@ export async function checkNewSourceName(
   const denied = catalog.unreadable.find(({ isStoreError }) => isStoreError);
   if (denied !== undefined) return formatWarning(denied.reason);
   const ids = await Promise.all(hosts.map(({ session }) => readClusterId(session, topology)));
-  selectSourceName(store, catalog.others, of, ids.find((id) => id !== null) ?? null);
-  return null;
+  const source = selectSourceName(store, catalog.others, of, ids.find((id) => id !== null) ?? null);
+  const problem = await findSourceProblem(topology, store, source);
+  if (problem === null) return null;
+  if (problem.kind === "store") return formatWarning(problem.message);
+  throw createSourceRefusal(topology, problem);
 }

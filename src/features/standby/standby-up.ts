@@ -1,5 +1,5 @@
-import { createRefusalError, UsageError } from "../../base/errors.ts";
-import { advise, setting, vedette } from "../../base/remedy.ts";
+import { UsageError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { StandbyRecord } from "../../cluster/standby-status.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -12,7 +12,8 @@ import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { getStartupSteps, getUpSteps, summarizeUp, upOperation, type UpOptions } from "../lifecycle/up.ts";
 import { planStopNodes } from "../restore/plan-restore.ts";
 import { describeDataReplacement, planStandbyStart, selectUpMode } from "./plan-standby-up.ts";
-import { openSourceStore, resolveSourceName, SourceArchive } from "./source-archive.ts";
+import { openSourceStore, resolveSourceName } from "./source-archive.ts";
+import { createSourceRefusal, findSourceProblem } from "./source-check.ts";
 import { standbyExecutors, waitUntilCaughtUp } from "./standby-executors.ts";
 
 /** Starts a standby, and first turns the cluster into one if `standby.of` is new. */
@@ -24,10 +25,10 @@ export const standbyUpOperation: typeof upOperation = {
       throw new UsageError(`starting cluster ${name}: a standby has no master to force`, {
         next: advise`omit --force-master; to make it accept writes, run ${vedette`promote`}`,
       });
-    const hasKey = readAgeIdentities(ctx.topology).length > 0;
+    readAgeIdentities(ctx.topology); // refuses an unusable file before the feeder needs it
     const { question } = await upOperation.propose(ctx, request, false);
     const record = await getNextRecord(ctx);
-    if (record.phase === "converting" && !hasKey) await assertNotEncrypted(ctx, record.source);
+    if (record.phase === "converting") await assertCanReadSource(ctx, record.source);
     const loss = record.phase === "converting" ? await describeConversion(ctx, record) : null;
     const prompt: ConfirmationPrompt | null =
       loss === null ? question : { text: [loss, question?.text ?? []].flat().join(" "), answer: "name" };
@@ -66,16 +67,9 @@ export const standbyUpOperation: typeof upOperation = {
   },
 };
 
-/** The feeder would report a missing key only after the conversion has stopped the cluster. */
-async function assertNotEncrypted(ctx: Context, source: string): Promise<void> {
-  const archive = new SourceArchive(await openSourceStore(ctx), source, new AbortController().signal);
-  const latest = await archive.refresh(true).catch(() => null); // The feeder reports any other problem.
-  if (latest?.encryption == null) return;
-  throw createRefusalError(
-    `making ${ctx.topology.name} a standby: the archive of ${source} is encrypted`,
-    // A plain `up` would generate other credentials than the `--credentials-from` of this command.
-    advise`supply the private key of the source's backups in ${setting("backup.identityFile")}, and run the same command again`,
-  );
+async function assertCanReadSource(ctx: Context, source: string): Promise<void> {
+  const problem = await findSourceProblem(ctx.topology, await openSourceStore(ctx), source);
+  if (problem !== null) throw createSourceRefusal(ctx.topology, problem);
 }
 
 function findRecord(steps: readonly Step[]): StandbyRecord | null {

@@ -121,9 +121,17 @@ it("loads nothing with a wrong key or too little memory, and continues once the 
   editConfig(standby, (yaml) => yaml.replace("compression: gzip", "identityFile: key.txt"));
   writeFileSync(join(standby.dir, "key.txt"), `${await generateIdentity()}\n`, { mode: 0o600 });
   const wrongKey = await runVedetteAsync(standby.dir, "up");
-  expect([wrongKey.code, wrongKey.err]).toEqual([1, expect.stringContaining("backup.identityFile")]);
+  expect(wrongKey.err).toMatch(/wrong key.*nothing was changed.*backup.identityFile/s);
 
   writeFileSync(join(standby.dir, "key.txt"), `${identity}\n`);
+  const base = join(site.store, (await site.listChains()).at(-1)!.base.file);
+  renameSync(base, `${base}.away`);
+  expect((await runVedetteAsync(standby.dir, "up")).err).toMatch(
+    /is missing; nothing was changed.*put the file back/s,
+  );
+  expect(existsSync(join(standby.topology.stateDir, "standby.json"))).toBe(false);
+
+  renameSync(`${base}.away`, base);
   const tooSmall = await runVedetteAsync(standby.dir, "up");
   expect([tooSmall.code, tooSmall.err]).toEqual([
     1,
@@ -132,6 +140,9 @@ it("loads nothing with a wrong key or too little memory, and continues once the 
   expect((await runVedetteAsync(standby.dir, "promote", "--yes", "--force")).code).toBe(1);
 
   editConfig(standby, (yaml) => yaml.replace("20mb", "256mb"));
+  writeFileSync(join(standby.dir, "key.txt"), `${await generateIdentity()}\n`);
+  await waitForProblem(standby, "key");
+  writeFileSync(join(standby.dir, "key.txt"), `${identity}\n`);
   await runAt(standby, "up");
   await waitForSameData(site.cluster, standby);
 }, 240_000);
