@@ -566,8 +566,8 @@ alerts:
       labels:
         severity: warning
       annotations:
-        summary: the standby {{ $labels.cluster }} is stopped or behind, has outdated credentials, or its source has stopped archiving
-        description: A promotion now could lose the source's recent writes, or lock out its clients. Run `vedette status` to see the cause, and the time up to which the standby is complete.
+        summary: the standby {{ $labels.cluster }} is not ready to take over, or its source has stopped archiving
+        description: A promotion now could lose the source's recent writes, lock out its clients, or be refused. Run `vedette status` to see the cause, and the time up to which the standby is complete.
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteStandbyBehind"
   - rule:
       alert: VedetteMemoryLow

@@ -105,3 +105,11 @@ it("names the setting that ends a resync loop between the standby's nodes", () =
     expect.stringContaining("client-output-buffer-limit"),
   ]);
 });
+
+it.each([
+  [null, ["STANDBY_WOULD_EVICT"]],
+  [{ kind: "memory", message: "too large" } as const, ["STANDBY_STOPPED"]],
+])("reports once that the fed node would evict keys as master (%#)", (problem, codes) => {
+  const full = { memoryBytes: 150, maxMemoryBytes: 100, evictionPolicy: "allkeys-lru" };
+  expect(listCodes(buildStandbyCluster({ problem, fedNode: "redis-2" }, full))).toEqual(codes);
+});

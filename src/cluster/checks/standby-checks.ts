@@ -13,6 +13,7 @@ import { formatUtcTime } from "../../base/units.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus } from "../snapshot.ts";
+import { describeStandbyEviction, STANDBY_EVICTION_ADVICE } from "../standby-eviction.ts";
 import {
   getSilenceLimitMs,
   isReportCurrent,
@@ -45,6 +46,7 @@ export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus)
   return [
     ...(phase === null ? checkProgress(standby, snapshot.observedAt) : [phase]),
     checkCredentials(standby, snapshot.observedAt),
+    phase === null ? checkEviction(snapshot.nodes, standby.progress) : null,
     ...checkDataNodes(view).map((finding) => adaptAdvice(finding, standby.progress)),
     ...checkLinks(snapshot.nodes, standby.progress),
   ].filter((finding) => finding !== null);
@@ -134,6 +136,16 @@ function checkLag(progress: StandbyProgress): Finding | null {
     message: `the standby is ${isReloading ? "loading the source's data" : "behind the archive"}; ${describeCompleteness(progress)}`,
     action: advise`wait until it has caught up; if ${vedette`status`} shows no progress, check the bandwidth to the backup store`,
   });
+}
+
+/** Reports early what `promote` would refuse. A source that is too large has stopped the standby already. */
+function checkEviction(nodes: readonly RedisStatus[], progress: StandbyProgress | null): Finding | null {
+  const fed = nodes.find(({ node, state }) => node === progress?.fedNode && state === "up");
+  if (fed === undefined || progress === null || progress.problem?.kind === "memory") return null;
+  const message = describeStandbyEviction(fed, progress.archive);
+  return message === null
+    ? null
+    : createFinding("STANDBY_WOULD_EVICT", "warning", fed.node, { message, action: STANDBY_EVICTION_ADVICE });
 }
 
 /** A standby that has never had its source's credentials may have its own on purpose. */

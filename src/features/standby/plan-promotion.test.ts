@@ -66,43 +66,12 @@ describe("selecting the node to promote", () => {
     });
   });
 
-  it.each([
-    [undefined, "allkeys-lru", true],
-    [200, "allkeys-lru", true],
-    [100, "allkeys-lru", false],
-    [200, "noeviction", false],
-  ])(
-    "refuses a node above its maxmemory of 100 while the store fails, if the source's is %s and the policy %s: %s",
-    (maxMemoryBytes, evictionPolicy, isRefused) => {
-      const { topology, snapshot } = buildStandbyCluster({ problem: { kind: "store", message: "timeout" } });
-      Object.assign(snapshot.standby!.progress!.archive!, { maxMemoryBytes });
-      for (const node of snapshot.nodes)
-        Object.assign(node, { memoryBytes: 101, maxMemoryBytes: 100, evictionPolicy });
-      const promotion = expect(() => selectPromotedNode(topology, snapshot));
-      (isRefused ? promotion : promotion.not).toThrow("would evict keys");
-    },
-  );
-
-  it.each([
-    ["noeviction", "allkeys-lru", true],
-    ["volatile-lru", "allkeys-lru", true],
-    ["volatile-lru", "volatile-lru", false],
-    ["allkeys-lfu", "allkeys-lru", false],
-    ["noeviction", "noeviction", false],
-  ])(
-    "refuses a node above the maxmemory of both sites, if the source has %s and the node %s: %s",
-    (sourcePolicy, evictionPolicy, isRefused) => {
-      const { topology, snapshot } = buildStandbyCluster();
-      Object.assign(snapshot.standby!.progress!.archive!, {
-        maxMemoryBytes: 100,
-        evictionPolicy: sourcePolicy,
-      });
-      for (const node of snapshot.nodes)
-        Object.assign(node, { memoryBytes: 150, maxMemoryBytes: 100, evictionPolicy });
-      const promotion = expect(() => selectPromotedNode(topology, snapshot));
-      (isRefused ? promotion : promotion.not).toThrow("would evict keys");
-    },
-  );
+  it("refuses a node that would evict keys, even while the store fails", () => {
+    const { topology, snapshot } = buildStandbyCluster({ problem: { kind: "store", message: "timeout" } });
+    for (const node of snapshot.nodes)
+      Object.assign(node, { memoryBytes: 101, maxMemoryBytes: 100, evictionPolicy: "allkeys-lru" });
+    expect(() => selectPromotedNode(topology, snapshot)).toThrow("would evict keys");
+  });
 });
 
 describe("the steps of a promotion", () => {

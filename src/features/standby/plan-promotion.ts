@@ -1,9 +1,9 @@
 import { createRefusalError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { formatBytes, formatDuration, formatUtcTime } from "../../base/units.ts";
+import { formatDuration, formatUtcTime } from "../../base/units.ts";
 import { hasDiverged } from "../../cluster/divergence.ts";
-import { estimateEvictedBytes } from "../../cluster/eviction.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { describeStandbyEviction, STANDBY_EVICTION_ADVICE } from "../../cluster/standby-eviction.ts";
 import {
   getSilenceLimitMs,
   isStillArchiving,
@@ -89,14 +89,8 @@ export function selectPromotedNode(topology: Topology, snapshot: Snapshot): Omit
       advise`run ${vedette`up`}, then ${vedette`status`}`,
     );
   const { status, position } = best;
-  // A source above its own limit keeps the keys that its policy cannot evict.
-  const { maxMemoryBytes = null, evictionPolicy = status.evictionPolicy } = progress?.archive ?? {};
-  const source = { maxMemoryBytes, evictionPolicy, memoryBytes: status.memoryBytes ?? Infinity };
-  if (estimateEvictedBytes(status, source) > 0)
-    throw createRefusalError(
-      `${action}: ${status.node} would evict keys, because it has more than its maxmemory of ${formatBytes(status.maxMemoryBytes ?? 0)}`,
-      advise`give the standby the source's maxmemory and maxmemory-policy, and run ${vedette`up`}`,
-    );
+  const eviction = describeStandbyEviction(status, progress?.archive ?? null);
+  if (eviction !== null) throw createRefusalError(`${action}: ${eviction}`, STANDBY_EVICTION_ADVICE);
   return {
     node: status.node,
     completeUntil: position?.completeUntil ?? null,

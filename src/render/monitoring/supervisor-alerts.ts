@@ -68,9 +68,9 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
       'group by (cluster) (vedette_findings{job="vedette", code=~"STANDBY_.*|SOURCE_NOT_ARCHIVING", severity!="info"} > 0\n' +
       `or (${STANDBY_SERIES} == 1 unless on (cluster) vedette_standby{job="vedette"}))`,
     summary:
-      "the standby {{ $labels.cluster }} is stopped or behind, has outdated credentials, or its source has stopped archiving",
+      "the standby {{ $labels.cluster }} is not ready to take over, or its source has stopped archiving",
     description:
-      "A promotion now could lose the source's recent writes, or lock out its clients. Run `vedette status` to see the cause, and the time up to which the standby is complete.",
+      "A promotion now could lose the source's recent writes, lock out its clients, or be refused. Run `vedette status` to see the cause, and the time up to which the standby is complete.",
   },
   VedetteMemoryLow: {
     expr: ({ threshold }) =>

@@ -11,6 +11,7 @@ import { runVedetteAsync } from "../../support/cli.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 import {
   callMaster,
+  connectMaster,
   editConfig,
   runAt,
   SourceSite,
@@ -164,6 +165,26 @@ it("evicts nothing after the source has raised its maxmemory within a chain", as
   await runAt(standby, "up");
   await runAt(standby, "promote", "--yes", "--force");
   expect(await callMaster(standby, "DBSIZE")).toBe(30);
+}, 180_000);
+
+it("reports and refuses the eviction that a larger backlog would cause in a full cache", async () => {
+  const config = ", maxmemory: 30mb, maxmemory-policy: allkeys-lru, repl-backlog-size: ";
+  const site = await SourceSite.start({ config: `${config}2mb` });
+  const standby = await site.startStandby({ config: `${config}10mb` });
+  const redis = await connectMaster(site.cluster);
+  const value = "x".repeat(10_000);
+  for (let key = 0; key < 4_000; key++) await redis.call("SET", `k${key}`, value);
+  await waitForSameData(site.cluster, standby);
+  expect((await runVedetteAsync(standby.dir, "status")).out).toContain("STANDBY_WOULD_EVICT");
+  await runAt(site.cluster, "down");
+  const refused = await runVedetteAsync(standby.dir, "promote", "--yes", "--force");
+  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("would evict keys")]);
+
+  const keyCount = await standby.call(standby.listDataNodeIds()[0]!, "DBSIZE");
+  editConfig(standby, (yaml) => yaml.replace("30mb", "40mb"));
+  await runAt(standby, "up");
+  await runAt(standby, "promote", "--yes");
+  expect(await callMaster(standby, "DBSIZE")).toBe(keyCount);
 }, 180_000);
 
 it("refuses an unknown source, and a file that no longer has its standby section", async () => {
