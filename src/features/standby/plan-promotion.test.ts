@@ -114,11 +114,17 @@ describe("the steps of a promotion", () => {
     ]);
   });
 
-  it("restarts a node that has been parked since the detaching, after its marker is gone", () => {
-    const steps = plan("starting", PARKED_STATUS);
+  it.each<[string, Partial<RedisStatus>, boolean]>([
+    ["is parked", PARKED_STATUS, true],
+    ["still waits for the feeder", { link: "down", replicaOf: { host: "127.0.0.1", port: 40_123 } }, true],
+    ["could be promoted during its resync", { link: "sync" }, true],
+    ["has been attached for a resync", { link: "sync", priority: 0 }, false],
+    ["is in sync", {}, false],
+  ])("decides on a safe start for a replica that %s", (_, status, isRestarted) => {
+    const steps = plan("starting", status);
     expect(steps.filter((step) => /^mark|redis-2$/.test(step))).toEqual([
       "mark-standby",
-      "stop redis-2",
+      ...(isRestarted ? ["stop redis-2"] : []),
       "start redis-2",
     ]);
   });

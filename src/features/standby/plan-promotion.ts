@@ -17,6 +17,7 @@ import { listAllNodes, type NodeId, type Topology } from "../../config/topology.
 import { createStopStep, SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
+import { classifyUpstream } from "./plan-feeding.ts";
 
 export type Promotion = NonNullable<StandbyRecord["promotion"]>;
 
@@ -149,9 +150,7 @@ export function planPromotion(
   const nodes = listAllNodes(topology)
     .map(({ id }) => id)
     .filter(isIncluded);
-  // A replica that has started with its marker since the detaching is parked. A safe start gives it its master.
   const resumed = record.phase === "starting" ? snapshot.nodes.filter((each) => isIncluded(each.node)) : [];
-  const parked = resumed.filter(({ replicaOf }) => replicaOf?.port === PARKED_ADDRESS.port);
   const started = [...sentinels, ...resumed.map((each) => each.node)];
   return [
     ...(record.phase === "detaching" ? detaching : []),
@@ -161,7 +160,7 @@ export function planPromotion(
     ]),
     { do: "mark-standby", nodes, marker: { state: "promoted", of: record.of } },
     ...resyncing,
-    ...parked.map((each) => createStopStep(each.node)),
+    ...listUnattached(topology, resumed, node).map((id) => createStopStep(id)),
     { do: "set-desired-state", nodes, up: true },
     ...started.map((id): Step => ({ do: "start", node: id, force: false })),
     { do: "await", condition: "sentinels-reachable", stallTimeoutMs: 15_000 },
@@ -179,6 +178,18 @@ export function planPromotion(
     { do: "set-periods" },
     { do: "set-down-after" },
   ];
+}
+
+/**
+ * Returns the replicas that an interrupted promotion has not attached, or that have been parked by a restart since. The
+ * Sentinels may have replaced the promoted node, so only a safe start can give them their master.
+ */
+function listUnattached(topology: Topology, nodes: readonly RedisStatus[], promoted: NodeId): NodeId[] {
+  const masters = [promoted, ...nodes.filter(({ role }) => role === "master").map(({ node }) => node)];
+  const isUnattached = ({ replicaOf, link, priority }: RedisStatus): boolean =>
+    replicaOf !== null &&
+    (!masters.includes(classifyUpstream(topology, replicaOf)) || (link === "sync" && priority !== 0));
+  return nodes.filter(isUnattached).map(({ node }) => node);
 }
 
 /**

@@ -128,6 +128,36 @@ it("completes a promotion whose master has restarted as a node of the standby be
   expect(await callMaster(standby, "INCR", "a")).toBe(2);
 }, 180_000);
 
+it("attaches the replicas of another node when it completes a promotion", async () => {
+  const site = await SourceSite.start();
+  await callMaster(site.cluster, "SET", "a", "1");
+  const standby = await site.startStandby();
+  await waitForSameData(site.cluster, standby);
+  await runAt(site.cluster, "down");
+  const { fedNode } = await waitForProgress(
+    standby,
+    "the end",
+    (each) => each.archive!.isFinal && each.isCaughtUp,
+  );
+  const [node, other] = standby.listDataNodeIds().filter((id) => id !== fedNode);
+  await standby.runtime.supervisor.stop(5_000);
+  await standby.runtime.store.update(STANDBY_RECORD, (record) => ({
+    ...record!,
+    phase: "starting" as const,
+    promotion: { node: node!, epoch: 1, completeUntil: null, lastWriteAt: null },
+  }));
+  await standby.call(node!, "REPLICAOF", "NO", "ONE");
+  await standby.call(node!, "CONFIG", "REWRITE");
+  await standby.call(node!, "INCR", "a");
+  const readPid = async () => (await standby.observe()).nodes.find((each) => each.node === other)?.pid;
+  const pid = await readPid();
+
+  expect((await promote(standby)).master).toBe(node);
+  standby.disconnect();
+  expect(await readPid()).not.toBe(pid);
+  for (const id of standby.listDataNodeIds()) expect(await standby.call(id, "GET", "a")).toBe("2");
+}, 180_000);
+
 it("promotes with --force only, if the store is lost together with the source", async () => {
   const site = await SourceSite.start();
   const standby = await site.startStandby();
