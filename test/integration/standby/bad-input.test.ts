@@ -141,10 +141,11 @@ it("loads nothing with a wrong key or too little memory, and continues once the 
   expect((await runVedetteAsync(standby.dir, "promote", "--yes", "--force")).code).toBe(1);
 
   editConfig(standby, (yaml) => yaml.replace("20mb", "256mb"));
+  await runAt(standby, "up");
   writeFileSync(join(standby.dir, "key.txt"), `${await generateIdentity()}\n`);
+  await callMaster(site.cluster, "SET", "later", "1");
   await waitForProblem(standby, "key");
   writeFileSync(join(standby.dir, "key.txt"), `${identity}\n`);
-  await runAt(standby, "up");
   await waitForSameData(site.cluster, standby);
 }, 240_000);
 
