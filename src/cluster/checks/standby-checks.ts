@@ -13,7 +13,7 @@ import { formatUtcTime } from "../../base/units.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus } from "../snapshot.ts";
-import { describeStandbyEviction, STANDBY_EVICTION_ADVICE } from "../standby-eviction.ts";
+import { describeStandbyEviction, STANDBY_EVICTION_ADVICE } from "../standby-memory.ts";
 import {
   getSilenceLimitMs,
   isReportCurrent,

@@ -3,7 +3,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { formatDuration, formatUtcTime } from "../../base/units.ts";
 import { hasDiverged } from "../../cluster/divergence.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { describeStandbyEviction, STANDBY_EVICTION_ADVICE } from "../../cluster/standby-eviction.ts";
+import { describeStandbyEviction, STANDBY_EVICTION_ADVICE } from "../../cluster/standby-memory.ts";
 import {
   getSilenceLimitMs,
   isStillArchiving,

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { RedisStatus } from "./snapshot.ts";
-import { describeStandbyEviction } from "./standby-eviction.ts";
+import { describeStandbyEviction } from "./standby-memory.ts";
 import type { SourceArchiveEnd } from "./standby-status.ts";
 
 const MB = 2 ** 20;
