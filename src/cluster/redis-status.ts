@@ -69,6 +69,7 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     minReplicas: getMinReplicasStatus(replication, toWrite),
     memoryBytes: memory.usedBytes,
     maxMemoryBytes: memory.maxBytes,
+    maxBacklogBytes: replication.maxBacklogBytes,
     memoryOverhead: getMemoryOverheadInfo(info),
     scriptBytes: memory.scriptBytes,
     evictionPolicy: memory.policy,

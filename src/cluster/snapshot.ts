@@ -227,6 +227,8 @@ export interface RedisStatus extends ServerStatus {
   memoryBytes: number | null;
   /** `maxmemory`; 0 means no limit. */
   maxMemoryBytes: number | null;
+  /** `repl-backlog-size`. Null or absent if unknown. */
+  maxBacklogBytes?: number | null;
   /** The parts of `memoryBytes` that are not keys. Absent if unknown. */
   memoryOverhead?: MemoryOverhead;
   /** Memory used by scripts that clients have sent. Null or absent if unknown. */

@@ -1,43 +1,38 @@
 import { expect, it } from "vitest";
 import type { RedisStatus } from "./snapshot.ts";
-import { describeStandbyEviction } from "./standby-memory.ts";
+import { describeMemoryShortage } from "./standby-memory.ts";
 import type { SourceArchiveEnd } from "./standby-status.ts";
 
-const MB = 2 ** 20;
-const CACHE = { maxMemoryBytes: 100 * MB, evictionPolicy: "allkeys-lru" };
-const VOLATILE = { evictionPolicy: "volatile-lru" };
+const CACHE = { maxMemoryBytes: 100, maxBacklogBytes: 20, evictionPolicy: "allkeys-lru" };
+const NO_EVICTION = { evictionPolicy: "noeviction" };
+const EMPTY_BACKLOG = { memoryBytes: 80, memoryOverhead: { backlog: 0 } };
 
-it.each<[string, object, object | null, boolean]>([
-  ["at its limit", { memoryBytes: 100 * MB }, null, false],
-  ["of a full cache", {}, {}, false],
-  ["of a full cache with another algorithm", {}, { evictionPolicy: "allkeys-lfu" }, false],
-  ["that needs more memory than its source for a full cache", { memoryBytes: 103 * MB }, {}, true],
-  [
-    "of a small full cache",
-    { maxMemoryBytes: 10 * MB, memoryBytes: 11 * MB },
-    { maxMemoryBytes: 10 * MB },
-    false,
-  ],
-  [
-    "whose replicas are behind",
-    { memoryBytes: 150 * MB, memoryOverhead: { replicas: 45 * MB, aof: 5 * MB } },
-    {},
-    false,
-  ],
-  ["whose usage is unknown", { memoryBytes: null }, {}, true],
-  ["whose source is unknown", {}, null, true],
-  ["whose source has a higher limit", {}, { maxMemoryBytes: 200 * MB }, true],
-  ["whose source has no limit", {}, { maxMemoryBytes: 0 }, true],
-  ["whose source never evicts", {}, { evictionPolicy: "noeviction" }, true],
-  ["whose source evicts only keys with a TTL", {}, VOLATILE, true],
-  ["that has keys with a TTL to evict", { ...VOLATILE, memoryBytes: 150 * MB }, VOLATILE, true],
-  ["that has no key to evict", { ...VOLATILE, memoryBytes: 150 * MB, hasExpiringKeys: false }, null, false],
-  ["that never evicts", { memoryBytes: 150 * MB, evictionPolicy: "noeviction" }, null, false],
-])("judges a node %s", (_, node, source, wouldEvict) => {
-  const status = { node: "a", ...CACHE, memoryBytes: 101 * MB, ...node } as RedisStatus;
-  const description = describeStandbyEviction(
-    status,
-    source && ({ ...CACHE, ...source } as SourceArchiveEnd),
+it.each<[string, object, object | null, string | null]>([
+  ["with its source's settings, however much it uses", { memoryBytes: 150 }, {}, null],
+  ["with another algorithm", {}, { evictionPolicy: "allkeys-lfu" }, null],
+  ["at its limit", { memoryBytes: 100 }, null, null],
+  ["whose replicas are behind", { memoryOverhead: { backlog: 20, replicas: 9, aof: 1 } }, null, null],
+  ["without a limit", { maxMemoryBytes: 0 }, null, null],
+  ["that rejects writes like its source", NO_EVICTION, NO_EVICTION, null],
+  ["that rejects writes earlier", { ...NO_EVICTION, maxBacklogBytes: 25 }, NO_EVICTION, "5 B"],
+  ["with a larger backlog and as much more memory", { maxMemoryBytes: 105, maxBacklogBytes: 25 }, {}, null],
+  ["with a larger backlog that is still empty", { ...EMPTY_BACKLOG, maxBacklogBytes: 25 }, {}, "5 B"],
+  ["whose usage is unknown", { memoryBytes: null }, { maxMemoryBytes: 200 }, "100 B"],
+  ["whose source is unknown", {}, null, "10 B"],
+  ["whose source's backlog is unknown", {}, { maxBacklogBytes: undefined }, "10 B"],
+  ["whose source has a higher limit", {}, { maxMemoryBytes: 104 }, "4 B"],
+  ["whose source has no limit", {}, { maxMemoryBytes: 0 }, "10 B"],
+  ["whose source never evicts", {}, { evictionPolicy: "noeviction" }, "10 B"],
+  ["whose source evicts only keys with a TTL", {}, { evictionPolicy: "volatile-lru" }, "10 B"],
+])("estimates the shortage of a node %s", (_, node, source, shortage) => {
+  const status = {
+    node: "a",
+    ...CACHE,
+    memoryBytes: 110,
+    memoryOverhead: { backlog: 20 },
+    ...node,
+  } as RedisStatus;
+  expect(describeMemoryShortage(status, source && ({ ...CACHE, ...source } as SourceArchiveEnd))).toEqual(
+    shortage && expect.stringContaining(`about ${shortage} too little`),
   );
-  expect(description !== null).toBe(wouldEvict);
 });

@@ -1,32 +1,32 @@
+// The same keys need more or less memory on each node, so only the settings show whether a standby can keep what its source keeps.
 import { advise, APPLY_CONFIG, CONFIG_FILE } from "../base/remedy.ts";
 import { formatBytes } from "../base/units.ts";
-import { canEvictKeys, canEvictMore, formatMemorySettings } from "./eviction.ts";
+import { estimateEvictedBytes, formatMemorySettings, hasEvictingPolicy } from "./eviction.ts";
 import type { RedisStatus } from "./snapshot.ts";
 import type { SourceArchiveEnd } from "./standby-status.ts";
 
-/** The same keys take a little more or less memory on each node, so a full cache can be this much above its limit. */
-const FULL_CACHE_TOLERANCE = { share: 0.02, minBytes: 1024 * 1024 };
-
-/**
- * Describes the eviction that promoting a standby's node would cause, or returns null. A replica ignores `maxmemory`. The
- * tolerance applies only if the source is known to evict the same keys at that limit.
- */
-export function describeStandbyEviction(status: RedisStatus, source: SourceArchiveEnd | null): string | null {
-  const { node, memoryBytes, memoryOverhead, maxMemoryBytes, evictionPolicy, hasExpiringKeys } = status;
-  if (!canEvictKeys(status) || (evictionPolicy?.startsWith("volatile-") && hasExpiringKeys === false))
-    return null;
-  if (memoryBytes === null) return `it is unknown whether ${node} would evict keys as master`;
-  // These buffers do not count toward the limit (freeMemoryGetNotCountedMemory in the Redis source).
-  const usedBytes = memoryBytes - (memoryOverhead?.replicas ?? 0) - (memoryOverhead?.aof ?? 0);
-  const isSameCache = !canEvictMore(status, {
-    maxMemoryBytes: source?.maxMemoryBytes ?? null,
-    evictionPolicy: source?.evictionPolicy ?? null,
-  });
-  const limit = maxMemoryBytes ?? 0;
-  const { share, minBytes } = FULL_CACHE_TOLERANCE;
-  if (usedBytes <= limit + (isSameCache ? Math.max(share * limit, minBytes) : 0)) return null;
-  return `${node} would evict keys as master, because it uses ${formatBytes(usedBytes)} with ${formatMemorySettings(status)}`;
+/** Returns the memory for keys, in bytes. The backlog counts toward `maxmemory`, and grows to its full size on every master. */
+function getKeyLimit(settings: RedisStatus | SourceArchiveEnd | null): number {
+  const { maxMemoryBytes, maxBacklogBytes } = settings ?? {};
+  return maxMemoryBytes ? Math.max(1, maxMemoryBytes - (maxBacklogBytes ?? 0)) : Infinity;
 }
 
-/** The remediation for `describeStandbyEviction`. The backlog counts toward `maxmemory`. */
-export const STANDBY_EVICTION_ADVICE = advise`raise maxmemory above that in ${CONFIG_FILE}, or use the source's maxmemory, maxmemory-policy and repl-backlog-size; then run ${APPLY_CONFIG}`;
+/** Says why a standby's node would evict keys or reject writes as master, unlike its source. Returns null if it would not. */
+export function describeMemoryShortage(status: RedisStatus, source: SourceArchiveEnd | null): string | null {
+  const { backlog = 0, replicas = 0, aof = 0 } = status.memoryOverhead ?? {};
+  const memoryBytes = (status.memoryBytes ?? Number.MAX_SAFE_INTEGER) - backlog - replicas - aof;
+  const [limit, sourceLimit] = [getKeyLimit(status), getKeyLimit(source)];
+  const evicts = hasEvictingPolicy(status);
+  const bytes = evicts
+    ? estimateEvictedBytes(
+        { maxMemoryBytes: limit, evictionPolicy: status.evictionPolicy },
+        { maxMemoryBytes: sourceLimit, evictionPolicy: source?.evictionPolicy ?? null, memoryBytes },
+      )
+    : Math.min(memoryBytes, sourceLimit) - limit;
+  if (bytes <= 0) return null;
+  const settings = `${formatMemorySettings(status)} with a repl-backlog-size of ${formatBytes(status.maxBacklogBytes ?? 0)}`;
+  return `${status.node} would ${evicts ? "evict keys" : "reject writes"} as master: it has ${settings}, which is about ${formatBytes(bytes)} too little`;
+}
+
+/** The remediation for `describeMemoryShortage`. */
+export const MEMORY_SHORTAGE_ADVICE = advise`in ${CONFIG_FILE}, give the standby the source's maxmemory-policy and repl-backlog-size, and the same or a higher maxmemory, then run ${APPLY_CONFIG}`;

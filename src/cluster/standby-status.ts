@@ -29,6 +29,8 @@ export interface SourceArchiveEnd {
   maxMemoryBytes?: number | undefined;
   /** Its `maxmemory-policy`. Absent if unknown. */
   evictionPolicy?: string | undefined;
+  /** Its `repl-backlog-size`. Absent if unknown. */
+  maxBacklogBytes?: number | undefined;
   /** True if `vedette down` has archived the source's last write. */
   isFinal: boolean;
 }

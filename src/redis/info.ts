@@ -76,6 +76,7 @@ export function getReplicationInfo(info: ParsedInfo) {
     lastIoSeconds: field.count("master_last_io_seconds_ago"),
     linkDownSeconds: field.count("master_link_down_since_seconds"),
     priority: field.count("slave_priority"),
+    maxBacklogBytes: field.count("repl_backlog_size"),
     /**
      * The number of replicas that acknowledged within `min-replicas-max-lag`. Null unless the master sets
      * `min-replicas-to-write`.

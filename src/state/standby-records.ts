@@ -42,6 +42,7 @@ export const STANDBY_PROGRESS_RECORD: StateRecord<StandbyProgress> = {
         intervalMs: z.number(),
         maxMemoryBytes: z.number().optional(),
         evictionPolicy: z.string().optional(),
+        maxBacklogBytes: z.number().optional(),
         isFinal: z.boolean(),
       })
       .nullable(),

@@ -107,7 +107,7 @@ it("names the setting that ends a resync loop between the standby's nodes", () =
 });
 
 it.each([
-  [null, ["STANDBY_WOULD_EVICT"]],
+  [null, ["STANDBY_TOO_SMALL"]],
   [{ kind: "memory", message: "too large" } as const, ["STANDBY_STOPPED"]],
 ])("reports once that the fed node would evict keys as master (%#)", (problem, codes) => {
   const full = { memoryBytes: 150, maxMemoryBytes: 100, evictionPolicy: "allkeys-lru" };

@@ -13,7 +13,7 @@ import { formatUtcTime } from "../../base/units.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus } from "../snapshot.ts";
-import { describeStandbyEviction, STANDBY_EVICTION_ADVICE } from "../standby-memory.ts";
+import { describeMemoryShortage, MEMORY_SHORTAGE_ADVICE } from "../standby-memory.ts";
 import {
   getSilenceLimitMs,
   isReportCurrent,
@@ -46,7 +46,7 @@ export function checkStandby(view: SnapshotWithTopology, standby: StandbyStatus)
   return [
     ...(phase === null ? checkProgress(standby, snapshot.observedAt) : [phase]),
     checkCredentials(standby, snapshot.observedAt),
-    phase === null ? checkEviction(snapshot.nodes, standby.progress) : null,
+    phase === null ? checkMemoryShortage(snapshot.nodes, standby.progress) : null,
     ...checkDataNodes(view).map((finding) => adaptAdvice(finding, standby.progress)),
     ...checkLinks(snapshot.nodes, standby.progress),
   ].filter((finding) => finding !== null);
@@ -139,13 +139,16 @@ function checkLag(progress: StandbyProgress): Finding | null {
 }
 
 /** Reports early what `promote` would refuse. A source that is too large has stopped the standby already. */
-function checkEviction(nodes: readonly RedisStatus[], progress: StandbyProgress | null): Finding | null {
+function checkMemoryShortage(
+  nodes: readonly RedisStatus[],
+  progress: StandbyProgress | null,
+): Finding | null {
   const fed = nodes.find(({ node, state }) => node === progress?.fedNode && state === "up");
   if (fed === undefined || progress === null || progress.problem?.kind === "memory") return null;
-  const message = describeStandbyEviction(fed, progress.archive);
+  const message = describeMemoryShortage(fed, progress.archive);
   return message === null
     ? null
-    : createFinding("STANDBY_WOULD_EVICT", "warning", fed.node, { message, action: STANDBY_EVICTION_ADVICE });
+    : createFinding("STANDBY_TOO_SMALL", "warning", fed.node, { message, action: MEMORY_SHORTAGE_ADVICE });
 }
 
 /** A standby that has never had its source's credentials may have its own on purpose. */

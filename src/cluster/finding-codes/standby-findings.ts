@@ -40,15 +40,16 @@ export const STANDBY_FINDINGS = {
       "The standby is loading its source's data, or lacks more than three archive intervals that the store has.",
     action: "Wait until it has caught up. If it makes no progress, check the bandwidth to the backup store.",
   },
-  STANDBY_WOULD_EVICT: {
+  STANDBY_TOO_SMALL: {
     rank: 77,
     reportedBy: "status",
     group: "cluster",
     severities: ["warning"],
     risk: "a promotion is refused",
-    meaning: "The standby uses more than its `maxmemory`, and would evict keys as soon as it is promoted.",
+    meaning:
+      "As master, a node of the standby would evict keys that its source keeps, or reject writes, because its memory settings differ.",
     action:
-      "Raise its `maxmemory`, or give it the source's `maxmemory`, `maxmemory-policy` and `repl-backlog-size`. Then run `vedette up`.",
+      "Give it the source's `maxmemory-policy` and `repl-backlog-size`, and the same or a higher `maxmemory`. Then run `vedette up`.",
   },
   STANDBY_CREDENTIALS_DIFFER: {
     rank: 78,

@@ -71,6 +71,8 @@ const chainFieldsSchema = z.object({
   maxMemoryBytes: countSchema.optional(),
   /** Its `maxmemory-policy` at that run. Absent if unknown. */
   evictionPolicy: displayTextSchema.optional(),
+  /** Its `repl-backlog-size` at that run. Absent if unknown. */
+  maxBacklogBytes: countSchema.optional(),
   compression: z.enum(BACKUP_COMPRESSIONS),
   encryption: z.literal("age").nullable(),
   /** Identifies the public keys of an encrypted chain; see `toChainEncoding`. Absent in older manifests. */

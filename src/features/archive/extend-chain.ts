@@ -289,11 +289,15 @@ function hasAofGap(before: AofStatus, aofStatus: AofStatus, node: RedisNode): bo
 export function getSourceSettings({
   ctx,
   snapshot: { nodes, master },
-}: AofArchiveRunContext): Pick<ArchiveChain, "intervalMs" | "maxMemoryBytes" | "evictionPolicy"> {
-  const { maxMemoryBytes, evictionPolicy } = nodes.find(({ node }) => node === master?.node) ?? {};
+}: AofArchiveRunContext): Pick<
+  ArchiveChain,
+  "intervalMs" | "maxMemoryBytes" | "evictionPolicy" | "maxBacklogBytes"
+> {
+  const { maxMemoryBytes, evictionPolicy, maxBacklogBytes } =
+    nodes.find(({ node }) => node === master?.node) ?? {};
   const intervalMs = ctx.topology.backup.archiveIntervalMs;
-  if (maxMemoryBytes == null || evictionPolicy == null) return { intervalMs };
-  return { intervalMs, maxMemoryBytes, evictionPolicy };
+  if (maxMemoryBytes == null || evictionPolicy == null || maxBacklogBytes == null) return { intervalMs };
+  return { intervalMs, maxMemoryBytes, evictionPolicy, maxBacklogBytes };
 }
 
 /** Returns the base that a node would load now. */

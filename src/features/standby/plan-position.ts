@@ -67,6 +67,7 @@ export function toArchiveEnd(
     intervalMs: latest.intervalMs ?? defaultIntervalMs,
     maxMemoryBytes: latest.maxMemoryBytes,
     evictionPolicy: latest.evictionPolicy,
+    maxBacklogBytes: latest.maxBacklogBytes,
     isFinal: latest.isFinal === true && latest.ended === null,
   };
 }

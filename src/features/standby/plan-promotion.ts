@@ -3,7 +3,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { formatDuration, formatUtcTime } from "../../base/units.ts";
 import { hasDiverged } from "../../cluster/divergence.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { describeStandbyEviction, STANDBY_EVICTION_ADVICE } from "../../cluster/standby-memory.ts";
+import { describeMemoryShortage, MEMORY_SHORTAGE_ADVICE } from "../../cluster/standby-memory.ts";
 import {
   getSilenceLimitMs,
   isStillArchiving,
@@ -57,11 +57,21 @@ function findPosition(status: RedisStatus, progress: StandbyProgress | null): St
   return isCurrent && !hasDiverged(status) ? position : null;
 }
 
+/** Throws if a node would evict keys or reject writes as master. */
+export function assertHasMemory(
+  { name }: Topology,
+  status: RedisStatus,
+  progress: StandbyProgress | null,
+): void {
+  const shortage = describeMemoryShortage(status, progress?.archive ?? null);
+  if (shortage !== null) throw createRefusalError(`promoting ${name}: ${shortage}`, MEMORY_SHORTAGE_ADVICE);
+}
+
 /**
  * Selects the node with the most of the archive. If no position is known, as after a crash of all nodes, it selects the one
  * with the most keys. The others then keep their data as safety copies.
  *
- * @throws {VedetteError} if no node has data, or it would evict keys as master
+ * @throws {VedetteError} if no node has data, or it has too little memory to be the master
  */
 export function selectPromotedNode(topology: Topology, snapshot: Snapshot): Omit<Promotion, "epoch"> {
   const action = `promoting ${topology.name}`;
@@ -90,8 +100,7 @@ export function selectPromotedNode(topology: Topology, snapshot: Snapshot): Omit
       advise`run ${vedette`up`}, then ${vedette`status`}`,
     );
   const { status, position } = best;
-  const eviction = describeStandbyEviction(status, progress?.archive ?? null);
-  if (eviction !== null) throw createRefusalError(`${action}: ${eviction}`, STANDBY_EVICTION_ADVICE);
+  assertHasMemory(topology, status, progress);
   return {
     node: status.node,
     completeUntil: position?.completeUntil ?? null,

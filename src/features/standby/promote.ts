@@ -19,6 +19,7 @@ import { HEARTBEAT_INTERVAL_MS, readStoreHeartbeat } from "../backup/catalog/sto
 import { computeRestoreEpoch } from "../restore/plan-restore.ts";
 import { toArchiveEnd } from "./plan-position.ts";
 import {
+  assertHasMemory,
   describeLiveSource,
   hasAppliedArchive,
   planLatePromotion,
@@ -53,16 +54,17 @@ export const promoteOperation: Operation<PromotionRequest, { source: string }, P
     const { source, phase } = await requireRecord(ctx);
     if (phase !== "following") return { plan: { source }, question: null };
     await assertHostsAvailable(ctx, `promoting ${name}`);
-    const [{ warning }, snapshot] = await Promise.all([
-      inspectSource(ctx, source, request),
-      observeCluster(ctx),
-    ]);
+    const snapshot = await observeCluster(ctx);
     if (snapshot.nodes.every(({ pid }) => pid === null))
       throw createRefusalError(
         `promoting ${name}: the standby is not running`,
         advise`run ${vedette`up`} first`,
       );
-    const state = warning ?? describeCompleteness(snapshot.standby?.progress ?? null);
+    const progress = snapshot.standby?.progress ?? null;
+    // The operator can fix this while the archive falls silent.
+    const fed = snapshot.nodes.find(({ node, state }) => node === progress?.fedNode && state === "up");
+    if (fed !== undefined) assertHasMemory(ctx.topology, fed, progress);
+    const state = (await inspectSource(ctx, source, request)).warning ?? describeCompleteness(progress);
     const text = `${name} will stop following ${source}, and accept writes; ${state}. Make sure that the old site is stopped, and stays stopped. Promote ${name}?`;
     return { plan: { source }, question: { text, answer: "yes" } };
   },

@@ -18,6 +18,7 @@ import {
   waitForProgress,
   waitForSameData,
 } from "../../support/two-sites.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 /** Adds a segment to the chain of a source that has stopped. Returns the path of its file. */
 async function appendSegment(site: SourceSite, commands: string[][], change = (bytes: Buffer) => bytes) {
@@ -152,13 +153,16 @@ it("loads nothing with a wrong key or too little memory, and continues once the 
 it("evicts nothing after the source has raised its maxmemory within a chain", async () => {
   const options = { config: ", maxmemory: 20mb, maxmemory-policy: allkeys-lru" };
   const site = await SourceSite.start(options);
+  // A chain that has begun on the master soon moves to a replica.
+  const findChain = async () => (await site.listChains()).findLast(({ node }) => node !== "redis-master");
+  const { id } = await waitFor("a chain on a replica", findChain, { timeoutMs: 60_000 });
   const standby = await site.startStandby(options);
   editConfig(site.cluster, (yaml) => yaml.replace("20mb", "256mb"));
   await runAt(site.cluster, "up", "--yes");
   const fill = "for i = 1, 30 do redis.call('SETRANGE', 'k' .. i, 1000000, 'x') end";
   await callMaster(site.cluster, "EVAL", fill, "0");
   await waitForProblem(standby, "memory");
-  expect(await site.listChains()).toHaveLength(1);
+  expect((await site.listChains()).at(-1)?.id).toBe(id);
   const refused = await runVedetteAsync(standby.dir, "promote", "--yes", "--force");
   expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("would evict keys")]);
 
@@ -168,21 +172,21 @@ it("evicts nothing after the source has raised its maxmemory within a chain", as
   expect(await callMaster(standby, "DBSIZE")).toBe(30);
 }, 180_000);
 
-it("reports and refuses the eviction that a larger backlog would cause in a full cache", async () => {
+it("reports and refuses the eviction that a larger backlog would cause", async () => {
   const config = ", maxmemory: 30mb, maxmemory-policy: allkeys-lru, repl-backlog-size: ";
   const site = await SourceSite.start({ config: `${config}2mb` });
   const standby = await site.startStandby({ config: `${config}10mb` });
   const redis = await connectMaster(site.cluster);
   const value = "x".repeat(10_000);
-  for (let key = 0; key < 4_000; key++) await redis.call("SET", `k${key}`, value);
+  const keyCount = 2_300;
+  for (let key = 0; key < keyCount; key++) await redis.call("SET", `k${key}`, value);
   await waitForSameData(site.cluster, standby);
-  expect((await runVedetteAsync(standby.dir, "status")).out).toContain("STANDBY_WOULD_EVICT");
-  await runAt(site.cluster, "down");
-  const refused = await runVedetteAsync(standby.dir, "promote", "--yes", "--force");
+  expect((await runVedetteAsync(standby.dir, "status")).out).toContain("STANDBY_TOO_SMALL");
+  const refused = await runVedetteAsync(standby.dir, "promote", "--yes");
   expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("would evict keys")]);
 
-  const keyCount = await standby.call(standby.listDataNodeIds()[0]!, "DBSIZE");
-  editConfig(standby, (yaml) => yaml.replace("30mb", "40mb"));
+  await runAt(site.cluster, "down");
+  editConfig(standby, (yaml) => yaml.replace("10mb", "2mb"));
   await runAt(standby, "up");
   await runAt(standby, "promote", "--yes");
   expect(await callMaster(standby, "DBSIZE")).toBe(keyCount);
