@@ -150,6 +150,13 @@ describe.runIf(BUCKET !== null)("a standby from vedette up, with TLS and an encr
     for (const node of [replica, "sentinel-1"]) expect(await readMarker(second, node)).toBe("promoted cache");
   });
 
+  it("keeps its data once the standby section is removed", async () => {
+    configure(second);
+    await second.vedette("up");
+    await waitForPods(second);
+    expect(await second.vedette("connect-master", "--", "GET", "count")).toBe(String(count));
+  });
+
   it("moves back after a confirmation, and keeps the old data as a safety copy", async () => {
     configure(first, STANDBY);
     await expect(first.vedette("up")).rejects.toThrow("its data will be replaced");
@@ -157,6 +164,13 @@ describe.runIf(BUCKET !== null)("a standby from vedette up, with TLS and an encr
     await waitForReads(first, true, count);
     expect(await first.kubectl("exec", "cache-redis-0", "--", "ls", "/data/held/copies")).not.toBe("");
     await move(second, first);
+  });
+
+  it("follows its first source again", async () => {
+    await first.vedette("backup", "archive");
+    configure(second, STANDBY);
+    await second.vedette("up", "--yes");
+    await waitForReads(second, true, count);
   });
 });
 

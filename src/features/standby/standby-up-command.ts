@@ -43,6 +43,10 @@ const upAfterPromotionOperation: typeof upOperation = {
       await withLease(ctx, "up", "change", () =>
         runtime.store.update(STANDBY_RECORD, (record) => (record?.phase === "promoted" ? null : record)),
       );
+    if (topology.standby !== null)
+      ctx.report(
+        `warning: ${topology.name} was promoted, so it accepts writes and ignores standby.of. Remove that section and run ${formatAdvice(vedette`up`)}; adding it again then makes the cluster a standby`,
+      );
     return upOperation.run(ctx, ...args);
   },
 };

@@ -80,7 +80,17 @@ it("loses no write in a planned move and the move back, and keeps the old site's
   await promote(first);
   expect(await callMaster(first, "GET", "n")).toBe(String(await inbound.last));
   await runAt(first, "health", "--wait", "30s");
-}, 300_000);
+
+  // The second site's file still names the first one.
+  await runAt(first, "backup", "archive");
+  expect((await runVedetteAsync(second.dir, "up", "--yes")).err).toContain("ignores standby.of");
+  editConfig(second, (yaml) => yaml.replace(/^standby:/m, "#standby:"));
+  await runAt(second, "up");
+  editConfig(second, (yaml) => yaml.replace("#standby:", "standby:"));
+  await callMaster(first, "INCR", "n");
+  await runAt(second, "up", "--yes");
+  await waitForSameData(first, second);
+}, 400_000);
 
 it.each(["detaching", "starting", "promoted"])(
   "completes a promotion that was killed in the phase %s, together with all processes",
