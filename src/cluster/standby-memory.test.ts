@@ -14,6 +14,8 @@ it.each<[string, object, object | null, string | null]>([
   ["whose replicas are behind", { memoryOverhead: { backlog: 20, replicas: 9, aof: 1 } }, null, null],
   ["without a limit", { maxMemoryBytes: 0 }, null, null],
   ["that rejects writes like its source", NO_EVICTION, NO_EVICTION, null],
+  ["that cannot evict from a full cache", NO_EVICTION, {}, "9 B"],
+  ["that need not evict from a cache yet", { ...NO_EVICTION, memoryBytes: 90 }, {}, null],
   ["that rejects writes earlier", { ...NO_EVICTION, maxBacklogBytes: 25 }, NO_EVICTION, "5 B"],
   ["with a larger backlog and as much more memory", { maxMemoryBytes: 105, maxBacklogBytes: 25 }, {}, null],
   ["with a larger backlog that is still empty", { ...EMPTY_BACKLOG, maxBacklogBytes: 25 }, {}, "5 B"],

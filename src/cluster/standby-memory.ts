@@ -1,31 +1,38 @@
 // The same keys need more or less memory on each node, so only the settings show whether a standby can keep what its source keeps.
 import { advise, APPLY_CONFIG, CONFIG_FILE } from "../base/remedy.ts";
 import { formatBytes } from "../base/units.ts";
-import { estimateEvictedBytes, formatMemorySettings, hasEvictingPolicy } from "./eviction.ts";
+import {
+  estimateEvictedBytes,
+  formatMemorySettings,
+  hasEvictingPolicy,
+  type MemorySettings,
+} from "./eviction.ts";
+import { NEARLY_FULL_FRACTION } from "./memory-usage.ts";
 import type { RedisStatus } from "./snapshot.ts";
 import type { SourceArchiveEnd } from "./standby-status.ts";
 
-/** Returns the memory for keys, in bytes. The backlog counts toward `maxmemory`, and grows to its full size on every master. */
-function getKeyLimit(settings: RedisStatus | SourceArchiveEnd | null): number {
-  const { maxMemoryBytes, maxBacklogBytes } = settings ?? {};
-  return maxMemoryBytes ? Math.max(1, maxMemoryBytes - (maxBacklogBytes ?? 0)) : Infinity;
+/** Returns the settings with the limit for keys. The backlog counts toward `maxmemory`, and grows to its full size on every master. */
+function subtractBacklog(
+  settings: RedisStatus | SourceArchiveEnd | null,
+): MemorySettings & { maxMemoryBytes: number } {
+  const { maxMemoryBytes, maxBacklogBytes, evictionPolicy = null } = settings ?? {};
+  const limit = maxMemoryBytes ? Math.max(1, maxMemoryBytes - (maxBacklogBytes ?? 0)) : Infinity;
+  return { maxMemoryBytes: limit, evictionPolicy };
 }
 
 /** Says why a standby's node would evict keys or reject writes as master, unlike its source. Returns null if it would not. */
 export function describeMemoryShortage(status: RedisStatus, source: SourceArchiveEnd | null): string | null {
   const { backlog = 0, replicas = 0, aof = 0 } = status.memoryOverhead ?? {};
   const memoryBytes = (status.memoryBytes ?? Number.MAX_SAFE_INTEGER) - backlog - replicas - aof;
-  const [limit, sourceLimit] = [getKeyLimit(status), getKeyLimit(source)];
+  const [own, theirs] = [subtractBacklog(status), { ...subtractBacklog(source), memoryBytes }];
   const evicts = hasEvictingPolicy(status);
-  const bytes = evicts
-    ? estimateEvictedBytes(
-        { maxMemoryBytes: limit, evictionPolicy: status.evictionPolicy },
-        { maxMemoryBytes: sourceLimit, evictionPolicy: source?.evictionPolicy ?? null, memoryBytes },
-      )
-    : Math.min(memoryBytes, sourceLimit) - limit;
+  // A full cache makes room for each write. A node that never evicts needs some to spare.
+  const neededBytes =
+    Math.min(memoryBytes, theirs.maxMemoryBytes) / (hasEvictingPolicy(theirs) ? NEARLY_FULL_FRACTION : 1);
+  const bytes = evicts ? estimateEvictedBytes(own, theirs) : neededBytes - own.maxMemoryBytes;
   if (bytes <= 0) return null;
   const settings = `${formatMemorySettings(status)} with a repl-backlog-size of ${formatBytes(status.maxBacklogBytes ?? 0)}`;
-  return `${status.node} would ${evicts ? "evict keys" : "reject writes"} as master: it has ${settings}, which is about ${formatBytes(bytes)} too little`;
+  return `${status.node} would ${evicts ? "evict keys" : "reject writes"} as master: it has ${settings}, which is about ${formatBytes(Math.ceil(bytes))} too little`;
 }
 
 /** The remediation for `describeMemoryShortage`. */
