@@ -6,7 +6,7 @@
 # Settings shared by all node containers. node-start.sh queries the Sentinels for the current master before it
 # starts Redis, so a node that was down during a failover rejoins as a replica, no matter how it is started.
 x-node: &node
-  image: redis:8.8.4
+  image: redis:8.8.6
   entrypoint:
     - sh
     - /vedette/node-start.sh

@@ -43,7 +43,7 @@ image:
   registry: ""
   # -- Defaults to the engine's official image. Debian-based and Alpine-based images work.
   repository: ""
-  # -- A fixed version as a string, such as `8.8.4-alpine` or `"8.8"` (with `--set-string`). Defaults to the version
+  # -- A fixed version as a string, such as `8.8.6-alpine` or `"8.8"` (with `--set-string`). Defaults to the version
   # that this chart pins.
   tag: ""
   # -- Pins the image, in the form `sha256:HASH`.

@@ -57,7 +57,7 @@ annotations:
 
 {{- define "vedette.serverImage" -}}
 {{- $defaults := dict
-  "redis" (dict "repository" "redis" "tag" "8.8.4")
+  "redis" (dict "repository" "redis" "tag" "8.8.6")
   "valkey" (dict "repository" "valkey/valkey" "tag" "9.1.5")
 }}
 {{- include "vedette.imageReference" (merge (dict "root" . "image" .Values.image) (get $defaults .Values.engine)) }}

@@ -6,7 +6,7 @@ export interface Release {
 
 /**
  * `RDB_VERSION` in each product's rdb.h: the last feature release that writes each version, in ascending order.
- * Updated on 2027-01-01. The entries do not expire, and a later feature release is unknown.
+ * Updated on 2027-01-09. The entries do not expire, and a later feature release is unknown.
  */
 export const RDB_VERSIONS = new Map<string | null, { through: string; rdb: number }[]>([
   [
@@ -19,6 +19,7 @@ export const RDB_VERSIONS = new Map<string | null, { through: string; rdb: numbe
       { through: "8.6", rdb: 13 },
       { through: "8.8", rdb: 14 },
       { through: "8.10", rdb: 15 },
+      { through: "8.12", rdb: 17 },
     ],
   ],
   [

@@ -16,7 +16,7 @@ import { waitFor } from "../support/wait-timeout.ts";
  */
 
 const FIRST_IMAGE = process.env["TEST_KUBERNETES_SERVER_IMAGE"] ?? "redis:7.4.12";
-const NEXT_IMAGE = "redis:8.8.4";
+const NEXT_IMAGE = "redis:8.8.6";
 
 const cluster = useKubernetesCluster(async () => {
   cluster.configure(`security: on\nmonitoring: on\nimages: { redis: "${FIRST_IMAGE}" }\n`);
@@ -259,7 +259,7 @@ describe("cluster on Kubernetes", () => {
     const rollback = runVedetteSync(cluster.dir, "upgrade", "--rollback", "--dry-run", "--json");
     expect(rollback.code).toBe(1);
     expect(JSON.parse(rollback.out).preflight).toMatchObject({
-      source: { version: "8.8.4" },
+      source: { version: "8.8.6" },
       rdbCompatible: false,
     });
   });

@@ -7,7 +7,7 @@ const cluster = useKubernetesCluster((each) => each.deployChart("install", withS
 
 it("takes backups and names the chart value after a rollback to an older RDB version", async () => {
   await cluster.vedetteInPod("connect-master", "--", "SET", "outlives", "a rollback");
-  await cluster.deployChart("upgrade", withServer("8.8.4"));
+  await cluster.deployChart("upgrade", withServer("8.8.6"));
   await cluster.waitForRollout();
   await cluster.ensureMaster("redis-0");
   await cluster.vedetteInPod("connect", "redis-1", "--", "BGREWRITEAOF");
@@ -20,7 +20,7 @@ it("takes backups and names the chart value after a rollback to an older RDB ver
   const backup = await cluster.kubectl("exec", "cache-supervisor-0", "--", "sh", "-c", "vedette backup 2>&1");
   expect(backup).toMatch(/not verified: Redis 7\.4\S+ cannot load the data of redis-0/);
 
-  await cluster.deployChart("upgrade", withServer("8.8.4"));
+  await cluster.deployChart("upgrade", withServer("8.8.6"));
   await cluster.waitForRollout();
   await cluster.vedetteInPod("backup", "verify", /dump-\d+-\d+/.exec(backup)![0]);
   expect(await cluster.vedetteInPod("connect-master", "--", "GET", "outlives")).toBe("a rollback");

@@ -7,7 +7,7 @@
  */
 
 export const ENGINE_IMAGES = {
-  redis: "redis:8.8.4",
+  redis: "redis:8.8.6",
   valkey: "valkey/valkey:9.1.5",
 } as const;
 

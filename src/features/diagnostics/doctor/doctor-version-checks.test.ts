@@ -36,13 +36,15 @@ function diagnoseServers(product: ServerEngine, version: string, origin: string,
 
 it.each<[ServerEngine, string, string, string]>([
   ["redis", "7.4.2", "redis:7.4.2", "7.4.12"],
-  ["redis", "8.8.0", ENGINE_IMAGES.redis, "8.8.4"],
+  ["redis", "8.8.0", ENGINE_IMAGES.redis, "8.8.6"],
+  ["redis", "8.8.5", "redis:8.8.5", "8.8.6"],
+  ["redis", "8.12.0", "redis:8.12.0", "8.12.2"],
   ["redis", "7.4.9", "/usr/local/bin/redis-server", "7.4.12"],
   ["redis", "7.0.15", "/opt/redis/bin/redis-server", "7.2.17"],
-  ["redis", "8.0.10", "docker.io/library/redis:8", "8.2.11"],
+  ["redis", "8.0.10", "docker.io/library/redis:8", "8.2.13"],
   ["valkey", "8.0.2", "valkey/valkey:8.0.2", "8.0.14"],
   ["valkey", "9.2.1", "valkey/valkey:9.2.1", "9.2.2"],
-  ["redis", "8.10.1", "redis:8.10.1", "8.10.3"],
+  ["redis", "8.10.1", "redis:8.10.1", "8.10.5"],
 ])("warns about %s %s from %s and advises %s", (product, version, origin, minimum) => {
   expect(diagnoseServers(product, version, origin)).toMatchObject({
     diagnoses: [{ code: "VERSION_OUTDATED", severity: "warning", evidence: { minimum } }],

@@ -12,8 +12,8 @@ import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
  */
 export const SECURITY_FIXES: Record<ServerEngine, { date: string; minimums: readonly string[] }> = {
   redis: {
-    date: "2026-10-26",
-    minimums: ["7.2.17", "7.4.12", "8.2.11", "8.4.8", "8.6.8", "8.8.4", "8.10.3", "8.12.0"],
+    date: "2026-12-08",
+    minimums: ["7.2.17", "7.4.12", "8.2.13", "8.4.10", "8.6.10", "8.8.6", "8.10.5", "8.12.2"],
   },
   valkey: {
     date: "2026-12-09",
