@@ -68,6 +68,18 @@ export function canLoadRdbWhenRelaxed(reader: Release, writer: Release): boolean
   return isValkey9 && writer.product === "Redis" && canLoadRdb(reader, writer) === false;
 }
 
+/**
+ * Describes the risk that `reader` misreads the listpacks of `writer`, or returns null. Redis 8.8.0 to 8.8.4 and 8.10.0 to 8.10.3
+ * encode entries of three exact lengths unlike all other releases, and only later releases of Redis convert them (redis#16109).
+ */
+export function describeListpackRisk(reader: Release, writer: Release): string | null {
+  const isAffected = ({ product, version }: Release) =>
+    product === "Redis" && /^8\.(?:8\.[0-4]|10\.[0-3])$/.test(version ?? "");
+  const converts = (compareFeatureVersions(reader, { product: "Redis", version: "8.8" }) ?? -1) >= 0;
+  if (isAffected(reader) ? isAffected(writer) : !isAffected(writer) || converts) return null;
+  return `${formatRelease(reader)} can reject or crash on an element of about 16 kB, 2 MB or 256 MB that ${formatRelease(writer)} wrote (fixed in Redis 8.8.5 and 8.10.4)`;
+}
+
 /** Returns true for the header of an RDB of Redis 7.4 or later, such as `REDIS0012`. */
 export function isRedisOnlyRdbHeader(header: string): boolean {
   return Number(/^REDIS(\d{4})/.exec(header)?.[1]) > LAST_SHARED_RDB_VERSION;

@@ -7,6 +7,7 @@ import {
   type PreflightServerProfile,
   parseEnabledAclUsers,
 } from "./preflight-report.ts";
+import { formatPreflight } from "./render-preflight.ts";
 
 const SETTINGS = {
   maxmemory: "1000",
@@ -178,13 +179,31 @@ describe("releases", () => {
 
   it.each([
     ["adopt", "7.0.2", "yes"],
-    ["adopt", "8.8.0", "uncertain"],
+    ["adopt", "8.8.6", "uncertain"],
     ["upgrade", "7.0.16", "yes"],
-    ["upgrade", "8.8.0", "no"],
+    ["upgrade", "8.8.6", "no"],
   ] as const)("rates the rollback of %s from 7.0.15 to %s as possible: %s", (kind, version, possible) => {
     const report = buildReport(createServer(), createServer({ version }), { kind });
     expect(report.rollback.possible).toBe(possible);
     expect(listPreflightWarnings(report)).toHaveLength(possible === "yes" ? 0 : 1);
+  });
+
+  it.each([
+    ["7.0.15", "8.8.4", /Redis 8.8.4 can reject or crash on .* that Redis 7.0.15 wrote/],
+    ["8.8.6", "8.10.3", /Redis 8.10.3 can reject or crash on .* that Redis 8.8.6 wrote/],
+    ["8.8.0", "8.8.6", /^a rollback may be impossible .*Redis 8.8.0 can reject .* that Redis 8.8.6 wrote/],
+    ["8.10.0", "8.12.2", /^a rollback is impossible [^\n]*$/],
+    ["8.8.0", "8.8.4", /^$/],
+    ["8.8.5", "8.8.6", /^$/],
+  ])("names the incompatible listpacks, if any, in a move from %s to %s", (from, to, warnings) => {
+    const report = buildReport(createServer({ version: from }), createServer({ version: to }), {
+      kind: "upgrade",
+    });
+    expect(listPreflightWarnings(report).join("\n")).toMatch(warnings);
+  });
+
+  it("names the incompatible listpacks in a move from Redis 8.8.0 to Valkey", () => {
+    expect(formatPreflight(buildReport(redis8, valkey9))).toMatch(/RISK: Valkey 9.1.0 can reject/);
   });
 });
 

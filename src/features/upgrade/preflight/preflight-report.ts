@@ -12,6 +12,7 @@ import {
 import {
   canLoadRdb,
   compareFeatureVersions,
+  describeListpackRisk,
   formatRelease,
   getRdbVersion,
   type Release,
@@ -235,8 +236,12 @@ function assessRollback(
         "the source must allow LOLWUT and report unexpected_error_replies in INFO, so that Vedette can detect rejected writes",
     };
   const [from, to] = [formatRelease(source), formatRelease(target)];
-  if (compareFeatureVersions(source, target) === 0)
-    return { possible: "yes", reason: "both sides run the same feature release" };
+  if (compareFeatureVersions(source, target) === 0) {
+    const risk = describeListpackRisk(source, target);
+    return risk === null
+      ? { possible: "yes", reason: "both sides run the same feature release" }
+      : { possible: "uncertain", reason: risk };
+  }
   if (move !== undefined)
     return {
       possible: "uncertain",
@@ -256,9 +261,11 @@ function assessRollback(
  * Returns the risks that the operator must confirm in addition to the migration itself, as clauses for
  * `createImpactConfirmationPrompt`.
  */
-export function listPreflightWarnings({ rollback, users }: PreflightReport): string[] {
+export function listPreflightWarnings({ source, target, rollback, users }: PreflightReport): string[] {
   const outlook = rollback.possible === "no" ? "is impossible" : "may be impossible";
+  const listpackRisk = describeListpackRisk(target, source);
   return [
+    ...(listpackRisk === null ? [] : [listpackRisk]),
     ...(rollback.possible === "yes"
       ? []
       : [`a rollback ${outlook} after the switchover: ${rollback.reason}`]),

@@ -6,6 +6,7 @@ import {
   type AclUserMigrationCheck,
 } from "./preflight-report.ts";
 import type { JsonHeader } from "../../../base/json-header.ts";
+import { describeListpackRisk } from "../../../cluster/version-compatibility.ts";
 import { PreflightRefusal } from "./preflight-refusal.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
@@ -20,10 +21,11 @@ export function parseAcceptedRisks({ accept }: CliOptions): string[] {
 export function formatPreflight(report: PreflightReport): string {
   const { source, target, rdbCompatible, settings, users, rollback } = report;
   const compatibility = rdbCompatible === null ? "unknown" : rdbCompatible ? "compatible" : "incompatible";
+  const risk = describeListpackRisk(target, source);
   const rows: [string, string[]][] = [
     ["source", [formatRdbVersion(source)]],
     ["target", [formatRdbVersion(target)]],
-    ["RDB", [compatibility]],
+    ["RDB", [risk === null ? compatibility : `${compatibility} (RISK: ${risk})`]],
     ["settings", settings?.length === 0 ? ["no differences"] : (settings?.map(formatSetting) ?? ["unknown"])],
     ["users", users?.map(formatUser) ?? ["unknown"]],
     ["rollback", [`${rollback.possible}: ${rollback.reason}`]],
