@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 
 const EMPTY_RDB = `REDIS0009\xff${"\0".repeat(8)}`;
 const COMMAND = "*1\r\n$4\r\nPING\r\n";
-const LIBRARIES = ["common", "node-data", "file-evidence", "aof-base"].map((name) =>
+const LIBRARIES = ["common", "node-data", "file-evidence", "rdb-start", "aof-base"].map((name) =>
   resolve(`assets/lib/${name}.sh`),
 );
 
@@ -89,6 +89,17 @@ it("accepts Valkey's result for a Redis file, and rejects an imitation before an
   }
   printLines(relaxed);
   expect(checkBase()).toMatchObject({ status: 0, stdout: expect.stringContaining("removed 14 bytes") });
+});
+
+it.each([
+  ["a compressed file whose data is longer", "VCS\x01compressed", 900, /format is unknown/],
+  ["a compressed file whose data is shorter", "VCS\x01compressed", 9, /format is unknown/],
+  ["a file that is shorter than its data", EMPTY_RDB, 900, /more than its 18 bytes/],
+])("does not resize %s", (_, content, dataBytes, reason) => {
+  writeStub("valkey-check-rdb", `printf '%s\\n' '[offset ${dataBytes}] \\o/ RDB looks OK! \\o/'`);
+  writeFileSync(base, content, "latin1");
+  expect(checkBase()).toMatchObject({ status: 1, stdout: expect.stringMatching(reason) });
+  expect(readFileSync(base, "latin1")).toBe(content);
 });
 
 it("does not blame the data if the checker is missing", () => {

@@ -130,6 +130,13 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- $errors = append $errors (printf "config.redis.config.%s: Vedette manages each node's role, address and files. Remove this directive" (trimAll `":` .)) }}
 {{- end }}
 
+{{- /* These rules follow VALUE_FORMATS in src/config/reserved-directives.ts. YAML reads yes and no as booleans. */}}
+{{- range regexFindAll `"(rdbcompression|forkless-policy)":\[*"?[^",\]}]*` (dig "redis" dict .Values.config | toRawJson | lower) -1 }}
+{{- if not (regexMatch `^"rdbcompression":\W*(yes|no|true|false|null)$|^"forkless-policy":\W*(require-fork|null)$` .) }}
+{{- $errors = append $errors (printf "config.redis: %s, because Vedette cannot read the files that the server would write" (contains "rdbcompression" . | ternary "rdbcompression must be yes or no" "forkless-policy must be require-fork")) }}
+{{- end }}
+{{- end }}
+
 {{- if contains `"maxmemory":` (dig "redis" "nodes" dict .Values.config | toRawJson) }}
 {{- $errors = append $errors "config.redis.nodes: all data pods have the same memory limit, so set maxmemory in config.redis.config instead" }}
 {{- end }}

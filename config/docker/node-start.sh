@@ -126,7 +126,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=a23e759b8a3b
+script_version=d4dac5cb60fe
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -1514,13 +1514,20 @@ check_aof_base() {
   # A restore has checked the file that it installed. No server has run since, because every start removes the marker.
   if [ -e "$installed_file" ]; then trust_base "$aof_base_file" && return 0; fi
   remove_files "$WAIT_FILE"
-  data_bytes=$(measure_rdb_data "$aof_base_file")
+  # For a compressed file, the checker's offsets are those of the uncompressed data.
+  case $(read_rdb_header "$aof_base_file" 9) in
+    REDIS[0-9][0-9][0-9][0-9] | VALKEY[0-9][0-9][0-9]) data_bytes=$(measure_rdb_data "$aof_base_file") ;;
+    *) data_bytes='its format is unknown: it is damaged, or rdbcompression was neither yes nor no' ;;
+  esac
   case $data_bytes in
     'the checker '*) log_event fatal "cannot check ${aof_base_file##*/} with ${REDIS_SERVER%server}check-rdb: $data_bytes" && exit 1 ;;
     *[!0-9]* | '') log_event fatal:data "cannot load ${aof_base_file##*/}: $data_bytes" && exit 1 ;;
   esac
   extra_bytes=$(($(measure_file "$aof_base_file") - data_bytes))
-  if [ "$extra_bytes" -ne 0 ]; then
+  if [ "$extra_bytes" -lt 0 ]; then
+    log_event fatal:data "cannot load ${aof_base_file##*/}: the checker has read more than its $((data_bytes + extra_bytes)) bytes"
+    exit 1
+  elif [ "$extra_bytes" -gt 0 ]; then
     run_or_exit "cannot remove $extra_bytes bytes from the end of $aof_base_file" truncate_file "$aof_base_file" "$data_bytes"
     log_message "removed $extra_bytes bytes after the RDB data in ${aof_base_file##*/}, which it would have executed as commands; a master has sent them in a full resync"
   fi

@@ -36,6 +36,8 @@ describe("directives", () => {
     ['"a b": x', "3:5 redis.config.a b: is not a valid directive name"],
     ['"x\\nport": 1', "3:5 redis.config.x\\nport: is not a valid directive name"],
     ["appendonly: always", "3:17 redis.config.appendonly: must be one of yes, no"],
+    ["rdbcompression: lz4", "3:21 redis.config.rdbcompression: must be yes or no"],
+    ["forkless-policy: prefer-forkless", "3:22 redis.config.forkless-policy: must be require-fork"],
     [
       "maxmemory: [1gb, 2gb]",
       "3:16 redis.config.maxmemory: must be a single value, not a list (found a list)",

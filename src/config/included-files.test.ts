@@ -71,7 +71,7 @@ it("ignores included address directives, and rejects other managed or invalid di
   ]);
   writeConf(
     "relied.conf",
-    "requirepass hunter2\nreplicaof 10.0.0.1 6379\nuser default off\nreplica-priority high\n",
+    "requirepass hunter2\nreplicaof 10.0.0.1 6379\nuser default off\nreplica-priority high\nRDBcompression zstd\n",
   );
   const problems = listProblems("redis: { config: { include: relied.conf } }");
   expect(problems).toEqual([
@@ -83,6 +83,7 @@ it("ignores included address directives, and rejects other managed or invalid di
     ),
     expect.stringContaining("DIR/relied.conf:3 user must not change the default user"),
     expect.stringContaining("DIR/relied.conf:4 replica-priority must be an integer"),
+    expect.stringContaining("DIR/relied.conf:5 rdbcompression must be yes or no"),
   ]);
   expect(problems.join("")).not.toContain("hunter2");
 });

@@ -142,7 +142,10 @@ export function validateDirectiveName(file: ConfFileKind, name: string): Directi
   return null;
 }
 
-/** Formats of the directives that Vedette reads itself, and so must validate before any server does. */
+/**
+ * Formats of the directives that Vedette reads itself or that select the format of the data files, which it must therefore
+ * validate before any server does. chart/templates/validation.yaml repeats the latter.
+ */
 const VALUE_FORMATS = [
   {
     names: ["replica-priority", "min-replicas-to-write", "min-replicas-max-lag"],
@@ -150,6 +153,18 @@ const VALUE_FORMATS = [
     message: "must be an integer without a unit",
   },
   { names: ["appendonly", "replica-announced"], pattern: /^(?:yes|no)$/i, message: "must be one of yes, no" },
+  // With lz4 or zstd, Valkey 9.2 compresses the whole RDB file, including its header (rdbSaveRio in its source).
+  {
+    names: ["rdbcompression"],
+    pattern: /^(?:yes|no)$/i,
+    message: "must be yes or no, because Vedette cannot read the files of other algorithms",
+  },
+  // A forkless full resync puts commands into the replica's RDB file (RDB_OPCODE_UPDATE in Valkey 9.2).
+  {
+    names: ["forkless-policy"],
+    pattern: /^require-fork$/i,
+    message: "must be require-fork, because Vedette cannot read an RDB file that contains commands",
+  },
 ];
 
 /**

@@ -521,6 +521,11 @@ describe("Helm chart", () => {
       },
       /config\.redis\.config\.dir: [^]*config\.redis\.nodes: /,
     ],
+    [{ config: { redis: { config: { rdbcompression: "lz4" } } } }, /rdbcompression must be yes or no/],
+    [
+      { config: { redis: { nodes: { "redis-1": { config: { "forkless-policy": ["prefer-forkless"] } } } } } },
+      /forkless-policy must be require-fork/,
+    ],
     [{ config: { redis: { config: { maxmemory: "2 apples" } } } }, /config.redis.config.maxmemory/],
     [{ config: { redis: { nodes: { "redis-1": { port: 7000 } } } } }, /redis-1.*port/],
     [{ config: { security: { application: { name: "operator" } } } }, /application.name/],
