@@ -1,8 +1,9 @@
-import { Command, Help, InvalidArgumentError, Option } from "commander";
+import { Command, Help, Option } from "commander";
 import { getProgramName } from "../base/program-name.ts";
 import { COMMANDS } from "./commands.ts";
 import { runRoutedCommand } from "./route-command.ts";
 import type { CliCommandSpec, Invocation } from "../terminal/command.ts";
+import { LIST_FLAGS, REPEATABLE_FLAGS } from "../terminal/flags.ts";
 import type { Io } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
 import { BUILD } from "../base/version.ts";
@@ -45,7 +46,6 @@ export function buildArgumentParser(
     .option(
       "--exclude-host <name>",
       "continue without this unreachable host, if a majority remains (repeatable)",
-      (name: string, names: string[] | undefined) => [...(names ?? []), name],
     )
     .option("-y, --yes", "skip confirmation prompts for destructive actions")
     .option("--debug", "show stack traces")
@@ -54,6 +54,7 @@ export function buildArgumentParser(
     .showSuggestionAfterError()
     .exitOverride()
     .configureOutput({ writeOut: (text) => io.out(text), writeErr: () => {} });
+  handleRepeatedOptions(program);
   const defaultHelp = new Help();
   program.configureHelp({
     formatHelp: (command, helper) =>
@@ -118,10 +119,9 @@ function addCommand(
 ): void {
   const command = registerCommand(program, spec).exitOverride().helpOption("-h, --help", "show help");
   for (const argument of command.registeredArguments) argument.description = spec.argument ?? "";
-  for (const [flags, description] of spec.options ?? [])
-    if (flags.startsWith("--may-stop ")) command.option(flags, description, rejectRepetition);
-    else command.option(flags, description);
+  for (const [flags, description] of spec.options ?? []) command.option(flags, description);
   for (const flag of spec.hiddenFlags ?? []) command.addOption(new Option(flag).hideHelp());
+  handleRepeatedOptions(command, [...LIST_FLAGS, ...(spec.listFlags ?? [])]);
   command.action(async () => {
     const options = command.optsWithGlobals<CliOptions>();
     const run: CommandRunner = (invocation, argv) => runRoutedCommand(spec, invocation, argv);
@@ -142,10 +142,24 @@ function registerCommand(program: Command, spec: CliCommandSpec): Command {
   return parent.command([second, ...others].join(" ")).description(spec.summary);
 }
 
-/** By default, the last value wins. A safety check would then seem to approve the earlier ones too. */
-function rejectRepetition(value: string, previous: string | undefined): string {
-  if (previous !== undefined) throw new InvalidArgumentError("Check one host or node at a time.");
-  return value;
+/** Makes a command collect, join or refuse the repetitions of each option with a value. Commander would keep only the last. */
+export function handleRepeatedOptions(command: Command, listFlags: readonly string[] = []): void {
+  for (const option of command.options.filter(({ required, optional }) => required || optional)) {
+    if (REPEATABLE_FLAGS.some((flag) => flag === option.flags))
+      option.argParser((value, previous: string[] | undefined) => [...(previous ?? []), value]);
+    else if (listFlags.includes(option.flags))
+      option.argParser((value, previous: string | undefined) =>
+        previous === undefined ? value : `${previous},${value}`,
+      );
+    else {
+      // Unlike a parser, a listener also runs if an optional value is absent.
+      const values: string[] = [];
+      command.on(`option:${option.name()}`, (value: string | null) => {
+        if (values.push(JSON.stringify(value ?? "")) > 1)
+          command.error(`error: option '${option.flags}' takes one value, but got ${values.join(" and ")}`);
+      });
+    }
+  }
 }
 
 function isString(value: unknown): value is string {

@@ -16,6 +16,7 @@ import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts"
 import { readDeployedConfig } from "../runtimes/kubernetes/deployment-checks.ts";
 import { Kubectl } from "../runtimes/kubernetes/kubectl.ts";
 import type { Io } from "../terminal/io.ts";
+import { handleRepeatedOptions } from "./argument-parser.ts";
 import { runCli } from "./main.ts";
 
 /** The plugin options that select a cluster, named like the kubectl flags. */
@@ -47,6 +48,7 @@ export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise
         runCli(["-f", file, "--runtime", "kubernetes", ...command], io),
       );
     });
+  handleRepeatedOptions(program);
   try {
     await program.parseAsync(argv, { from: "user" });
     return code;

@@ -110,7 +110,11 @@ describe("exit codes", () => {
     [["start"], /specify a node: redis-master, redis-slave-1, /],
     [["config", "nonsense"], /unknown command 'nonsense'/],
     [["logs", "-n"], /argument missing/],
-    [["health", "--may-stop", "a", "--may-stop", "b"], /one host or node at a time/],
+    [
+      ["health", "--may-stop", "a", "--may-stop", "b"],
+      /'--may-stop <name>' takes one value, but got "a" and "b"/,
+    ],
+    [["-f", "a.yaml", "status", "--file=b.yaml"], /'-f, --file <file>' takes one value/],
   ])("returns 2 and explains the problem on stderr for the invalid command line %j", async (argv, text) => {
     expect(await runCli(argv, io)).toBe(2);
     expect(stderr).toMatch(text);

@@ -36,8 +36,9 @@ it.each([
   ["validate", "--file=~/vedette.yaml"],
 ])("refuses a path that no shell has expanded, or a URL: %s %s", async (...argv) => {
   const lines: string[] = [];
+  const file = argv[0] === "validate" ? [] : ["-f", "/nonexistent.yaml"];
   expect(
-    await runCli(["-f", "/nonexistent.yaml", ...argv], {
+    await runCli([...file, ...argv], {
       ...createSilentIo(),
       log: (line) => void lines.push(line),
     }),

@@ -137,7 +137,8 @@ it.each(["init", "validate", "version", "drill --list"])(
 
 it.each([
   ["-f FILE status --runtime hosts --json", "status --json"],
-  ["status --file=FILE -fFILE", "status"],
+  ["status --file=FILE", "status"],
+  ["status -yfFILE", "status -y"],
   ["connect-master -f FILE -- GET -f", "connect-master -- GET -f"],
 ])("forwards `%s` without the options that select the cluster", async (line, expected) => {
   expect((await route(line.replaceAll("FILE", writeConfig(CONFIGS.hosts)))).argv).toBe(expected);

@@ -12,6 +12,7 @@ import type {
   WorkstationHandler,
   WorkstationInvocation,
 } from "../terminal/command.ts";
+import { replaceOptions } from "../terminal/command-line.ts";
 import type { CliOptions } from "../terminal/options.ts";
 import { assertPathArgumentsLiteral } from "./literal-paths.ts";
 
@@ -194,14 +195,9 @@ async function runFromWorkstation(
   const { argv, changed } = addUtcOffsets(localArgv, invocation.options);
   // A read-only user's request is built from the options, not from the command line.
   const options = { ...invocation.options, ...changed };
-  return run({ ...invocation, options, topology }, stripClusterOptions(argv));
-}
-
-/** Removes `--file` and `--runtime` from a command line, because a pod or a host's launcher selects the cluster. */
-function stripClusterOptions(argv: readonly string[]): string[] {
-  const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
-  const takesValue = (word = "") => ["-f", "--file", "--runtime"].includes(word);
-  const isClusterOption = (word: string, index: number) =>
-    takesValue(word) || takesValue(argv[index - 1]) || /^(?:--file=|--runtime=|-f.)/.test(word);
-  return argv.filter((word, index) => index >= end || !isClusterOption(word, index));
+  // A pod or a host's launcher selects the cluster itself.
+  return run(
+    { ...invocation, options, topology },
+    replaceOptions(argv, { "--file": null, "--runtime": null }),
+  );
 }

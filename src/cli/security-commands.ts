@@ -38,6 +38,7 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    listFlags: ["--user <name>"],
     runs: IN_CLUSTER,
     load: async () => (await import("./rotate-command.ts")).runRotatePasswordCommand,
   },

@@ -102,7 +102,7 @@ describe("a cluster whose addresses are used by another cluster", () => {
       foreignListenerKind: "docker-proxy" as const,
     };
     const { topology, snapshot } = createClusterBuilder().master("redis-master", proxy).sentinels(1);
-    expect(evaluateFindings(topology, snapshot)[0]?.action).toContain("add --runtime docker");
+    expect(evaluateFindings(topology, snapshot)[0]?.action).toContain("use --runtime docker");
   });
 
   it("advises rotating passwords when another OS user's process may have received them", () => {

@@ -11,7 +11,7 @@ export function getForeignListenerHint(
   // Docker serves published ports through docker-proxy, so this may be the same cluster started directly with
   // Compose.
   return displaced?.foreignListenerKind === "docker-proxy"
-    ? advise`a container is using these ports: if it is this cluster, started directly with Compose, add --runtime docker; otherwise change ${setting("redis.port")} and ${setting("sentinel.port")} in ${CONFIG_FILE}`
+    ? advise`a container is using these ports: if it is this cluster, started directly with Compose, use --runtime docker; otherwise change ${setting("redis.port")} and ${setting("sentinel.port")} in ${CONFIG_FILE}`
     : FOREIGN_LISTENER_HINT;
 }
 

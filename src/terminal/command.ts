@@ -101,6 +101,8 @@ export interface CliCommandSpec {
   options?: readonly (readonly [flag: Flag, description: string])[];
   /** Flags that only Vedette's own processes pass. They are omitted from the help and from shell completion. */
   hiddenFlags?: readonly Flag[];
+  /** Flags that take a list with commas in this command, in addition to `LIST_FLAGS`. */
+  listFlags?: readonly Flag[];
   runs: CommandRouting;
   /**
    * Imports the handler. Handlers load lazily, so that `--version` and other commands do not load modules

@@ -126,6 +126,20 @@ export const FLAGS = [
 
 export type Flag = (typeof FLAGS)[number];
 
+/** The flags whose repetitions are collected into an array. */
+export const REPEATABLE_FLAGS = ["--exclude-host <name>"] as const satisfies readonly Flag[];
+
+/** The flags whose value is a list with commas, to which a repetition adds. Any other flag with a value is allowed once. */
+export const LIST_FLAGS: readonly Flag[] = [
+  "--accept <risks>",
+  "--command <names>",
+  "--db <numbers>",
+  "--hosts <destinations>",
+  "--replicas <addresses>",
+  "--sentinels <addresses>",
+  "-t, --tests <names>",
+];
+
 type LongName<F> = F extends `${string}--${infer Name} ${string}`
   ? Name
   : F extends `${string}--${infer Name}`
@@ -139,7 +153,7 @@ type CamelCase<Name> = Name extends `${infer Head}-${infer Tail}`
   ? `${Head}${Capitalize<CamelCase<Tail>>}`
   : Name & string;
 
-type FlagValue<F> = F extends `--exclude-host ${string}`
+type FlagValue<F> = F extends (typeof REPEATABLE_FLAGS)[number]
   ? string[]
   : F extends `--reboot-phase ${string}`
     ? "plan" | "drain" | "rejoin"

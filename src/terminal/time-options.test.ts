@@ -46,7 +46,7 @@ describe("forwarding a command from Berlin", () => {
     ["2026-07-31", "2026-07-31T00:00+02:00"],
   ])("sends %s as %s, which is the same time in Tokyo", (since, expected) => {
     const time = parseTimeArgument(since, NOW);
-    expect(addUtcOffsets(["history"], { since })).toEqual({
+    expect(addUtcOffsets(["history", "--since", since], { since })).toEqual({
       argv: ["history", "--since", expected],
       changed: { since: expected },
     });

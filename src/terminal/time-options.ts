@@ -1,6 +1,7 @@
 import { UsageError } from "../base/errors.ts";
 import { findUnsupportedTimeZone, TIME_ZONE_ADVICE } from "../base/time-zone.ts";
 import { DAY_MS, formatUtcOffset, formatZonedTime, parseDuration, type ZonedTime } from "../base/units.ts";
+import { groupArguments, replaceOptions } from "./command-line.ts";
 import type { CliOptions } from "./options.ts";
 
 /** The options that take a time, and their flags. */
@@ -74,7 +75,7 @@ export function parseTimestamp(text: string): ZonedTime | null {
  * Adds the user's UTC offset to each time option that has none, so that it means the same on a pod or host in another
  * time zone. Durations and invalid values are left to the command that runs there.
  *
- * @returns the changed options, and the command line with them appended; the last occurrence takes precedence
+ * @returns the changed options, and the command line with them
  * @throws {UsageError} see `parseTimestamp`
  */
 export function addUtcOffsets(
@@ -85,18 +86,17 @@ export function addUtcOffsets(
     const value = addUtcOffset(options[name] ?? "");
     return value === null ? [] : [{ name, flag, value }];
   });
-  // The period of `restore --undo` is an argument. Only the value of --keys can look like one.
-  const words = argv.map((word, index) =>
-    options.undo === true && word.includes("..") && !word.startsWith("-") && argv[index - 1] !== "--keys"
-      ? word
-          .split("..")
-          .map((time) => addUtcOffset(time) ?? time)
-          .join("..")
-      : word,
+  const convertPeriod = (period: string) =>
+    period
+      .split("..")
+      .map((time) => addUtcOffset(time) ?? time)
+      .join("..");
+  // The periods of `restore --undo` are arguments.
+  const withPeriods = groupArguments(argv).flatMap(({ flag, words }) =>
+    options.undo === true && flag === null ? words.map(convertPeriod) : words,
   );
-  const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
   return {
-    argv: words.toSpliced(end, 0, ...changes.flatMap(({ flag, value }) => [flag, value])),
+    argv: replaceOptions(withPeriods, Object.fromEntries(changes.map(({ flag, value }) => [flag, value]))),
     changed: Object.fromEntries(changes.map(({ name, value }) => [name, value])),
   };
 }

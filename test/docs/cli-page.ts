@@ -11,7 +11,8 @@ const INTRODUCTION = `# CLI reference
 This page lists every command of \`vedette\`. In a terminal, \`vedette --help --all\` lists the commands, and
 \`vedette status --help\` shows the options of one. Arguments in angle brackets are required, and those in square
 brackets are optional. Commands that open redis-cli pass it the arguments after \`--\`. \`vedette connect-slave-1\` and
-\`vedette connect-sentinel-1\` are aliases that connect to the node with that number.`;
+\`vedette connect-sentinel-1\` are aliases that connect to the node with that number. An option with a value is allowed once,
+unless it is repeatable or takes a list with commas.`;
 
 const ROUTES = `## Where commands run
 

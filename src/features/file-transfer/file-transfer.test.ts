@@ -22,7 +22,7 @@ function rewriteForPod(line: string, options: CliOptions, ...args: string[]): st
 
 it("maps local input and output files to pod paths with the same names", () => {
   expect(rewriteForPod(`restore --identity ${key} ${dump} --inspect -- GET a`, { identity: key }, dump)).toBe(
-    `restore --identity ${key} /state/uploads/v/0/dump.rdb.age --inspect --identity /tmp/uploads/v/1/key -- GET a`,
+    `restore /state/uploads/v/0/dump.rdb.age --inspect --identity /tmp/uploads/v/1/key -- GET a`,
   );
   expect(rewriteForPod("support-bundle", {})).toBe("support-bundle --out /state/uploads/v/0/");
   expect(rewriteForPod("backup download latest", { out: join(dir, "a.rdb") })).toBe(

@@ -15,6 +15,7 @@ import { syncToDisk } from "../../base/disk-sync.ts";
 import { BROKEN_PIPE_EXIT_CODE, describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { Invocation } from "../../terminal/command.ts";
+import { groupArguments, replaceOptions } from "../../terminal/command-line.ts";
 import type { Io } from "../../terminal/io.ts";
 import { isRestorePath } from "../restore/restore-source.ts";
 import { ignoreFileInGit } from "../../state/git-ignore.ts";
@@ -217,21 +218,17 @@ function planFileTransfer(file: FileArgument, remoteDir: string, targetName: str
   return choosesName ? { ...transfer, name: null, localDir: absolutePath } : transfer;
 }
 
-/**
- * Rewrites a command line to use the paths on the target. File options are appended, because the last occurrence
- * of an option takes precedence.
- */
+/** Rewrites a command line to use the paths on the target. */
 export function rewriteFileArguments(argv: readonly string[], transfers: readonly FileTransfer[]): string[] {
   const getRemotePath = ({ remoteDir, name }: FileTransfer) => `${remoteDir}/${name ?? ""}`;
-  const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
-  const ownArgs = argv.slice(0, end).map((word) => {
-    const argument = transfers.find(({ flag, path }) => flag === null && path === word);
-    return argument === undefined ? word : getRemotePath(argument);
+  const withArgument = groupArguments(argv).flatMap(({ flag, words }) => {
+    const argument = transfers.find((transfer) => transfer.flag === null && transfer.path === words[0]);
+    return flag !== null || argument === undefined ? words : [getRemotePath(argument)];
   });
-  const flags = transfers.flatMap((transfer) =>
-    transfer.flag === null ? [] : [transfer.flag, getRemotePath(transfer)],
+  const paths = transfers.flatMap((transfer) =>
+    transfer.flag === null ? [] : [[transfer.flag, getRemotePath(transfer)] as const],
   );
-  return [...ownArgs, ...flags, ...argv.slice(end)];
+  return replaceOptions(withArgument, Object.fromEntries(paths));
 }
 
 const SUPPORT_BUNDLE_NAME = /^vedette-support-[\w.-]+\.tar\.gz$/;

@@ -72,9 +72,7 @@ export async function confirmUp(
   const question = createUpPrompt(topology, { force: options.forceMaster ?? null, consent }, risks);
   if (question === null) return [];
   if (!(await confirmAction(io, options.yes === true, question, topology.name))) return 1;
-  // The last --accept replaces the user's.
-  const accepted = new Set([...consent.accepted, ...risks.map(({ name }) => name)]);
-  return accepted.size === 0 ? ["--yes"] : ["--yes", "--accept", [...accepted].join()];
+  return ["--yes", ...risks.flatMap(({ name }) => ["--accept", name])];
 }
 
 /** Throws if `restart` or `upgrade` must not deploy the configuration. */

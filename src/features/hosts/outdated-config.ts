@@ -68,7 +68,7 @@ export function describeUndoneChanges(
     text: ["vedette.yaml may be outdated, because it undoes earlier changes:", ...lines]
       .map(escapeControlChars)
       .join("\n"),
-    next: advise`get the current ${CONFIG_FILE} and the files that it names, for example from version control; ${shell`ssh ${source.session.listLoginArgs()} sudo cat ${file}`} prints the deployed settings for comparison. To undo these changes, add --overwrite-revision ${deployedRevision.revision}`,
+    next: advise`get the current ${CONFIG_FILE} and the files that it names, for example from version control; ${shell`ssh ${source.session.listLoginArgs()} sudo cat ${file}`} prints the deployed settings for comparison. To undo these changes, use --overwrite-revision ${deployedRevision.revision}`,
   };
 }
 

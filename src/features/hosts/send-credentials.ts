@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { replaceOptions } from "../../terminal/command-line.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
 import { assertNoOtherCredentials } from "../backup/credentials/up-credentials-command.ts";
@@ -9,12 +10,9 @@ import type { SshSession } from "./ssh-session.ts";
 
 // The workstation decrypts the credentials of `up --credentials-from`, so the hosts never get the age identity.
 
-const WORKSTATION_OPTION = /^--(?:credentials-from|identity|store)(=|$)/;
-
 /** Removes the options that only the workstation can use from the command line of `up`. */
 export function stripCredentialsOptions(argv: readonly string[]): string[] {
-  const isValue = (index: number) => WORKSTATION_OPTION.exec(argv[index - 1] ?? "")?.[1] === "";
-  return argv.filter((word, index) => !WORKSTATION_OPTION.test(word) && !isValue(index));
+  return replaceOptions(argv, { "--credentials-from": null, "--identity": null, "--store": null });
 }
 
 /**
