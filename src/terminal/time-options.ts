@@ -4,31 +4,52 @@ import { DAY_MS, formatUtcOffset, formatZonedTime, parseDuration, type ZonedTime
 import { groupArguments, replaceOptions } from "./command-line.ts";
 import type { CliOptions } from "./options.ts";
 
-/** The options that take a time, and their flags. */
+/** The end of a period that a time sets. It decides what a date alone means. */
+type PeriodEdge = "start" | "end";
+
+/** The options that take a time, with their flags and edges. A single point in time has no edge, and cannot be a date alone. */
 const TIME_OPTIONS = [
-  ["at", "--at"],
-  ["since", "--since"],
-  ["toTime", "--to-time"],
-  ["until", "--until"],
+  ["at", "--at", null],
+  ["since", "--since", "start"],
+  ["toTime", "--to-time", null],
+  ["until", "--until", "end"],
 ] as const;
 
 /** Stricter than `Date.parse`, which guesses what zone abbreviations mean. */
 const TIMESTAMP_PATTERN =
-  /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(?::(\d\d)(?:\.(\d+))?)?(?: ?(?:(Z|UTC)|([+-])([01]\d):?([0-5]\d)))?$/i;
+  /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(?::(\d\d)(?:\.(\d+))?)?(?: ?(?:(Z|UTC)|([+-])([01]\d)(?::?([0-5]\d))?))?$/i;
 
 /** Matches a timestamp that has no zone. */
 const LOCAL_TIMESTAMP_PATTERN = /^[\d-]{10}[T ][\d:.]+$/i;
 
+/** Unix time in seconds or ms, from 2001 on. A shorter number is more likely a date, or a duration without its unit. */
+const UNIX_TIME_PATTERN = /^(\d{10})(?:(\d{3})|\.(\d+))?$/;
+
 /**
- * Parses a timestamp, or a duration before `now`, into Unix ms. A date alone means midnight.
+ * Parses a timestamp, a Unix time, `now`, or a duration before `now`, into Unix ms.
  *
+ * @param edge a date alone means its first millisecond as the start, and its last as the end; today ends at `now`
  * @returns null for invalid input
  * @throws {UsageError} see `parseTimestamp`
  */
-export function parseTimeArgument(text: string, now: number): number | null {
-  const duration = parseDuration(text);
+export function parseTimeArgument(text: string, now: number, edge: PeriodEdge = "start"): number | null {
+  const value = text.trim();
+  const duration = value.toLowerCase() === "now" ? 0 : parseDuration(value);
   if (duration !== null) return Math.max(0, now - duration);
-  return parseTimestamp(addMidnightToDate(text))?.time ?? null;
+  const [, seconds, ms, fraction = ""] = UNIX_TIME_PATTERN.exec(value) ?? [];
+  if (seconds !== undefined) return Number(seconds + (ms ?? fraction.padEnd(3, "0").slice(0, 3)));
+  if (!isDateAlone(value)) return parseTimestamp(value)?.time ?? null;
+  // Where the clocks change at midnight, `parseTimestamp` would refuse the ends of the day.
+  const noon = parseTimestamp(`${value}T12:00`);
+  if (noon === null) return null;
+  const [start, nextDay] = [new Date(noon.time).setHours(0), new Date(noon.time).setHours(24)];
+  if (edge === "start") return start;
+  return start <= now && now < nextDay ? now : nextDay - 1;
+}
+
+/** Returns true for a date without a time, such as `2026-01-31`. */
+export function isDateAlone(text: string): boolean {
+  return /^\d{4}-\d\d-\d\d$/.test(text.trim());
 }
 
 /**
@@ -38,8 +59,8 @@ export function parseTimeArgument(text: string, now: number): number | null {
  * @throws {UsageError} if a daylight saving time change skips or repeats the time, or Node.js cannot interpret `TZ`
  */
 export function parseTimestamp(text: string): ZonedTime | null {
-  const [, date, hourMinute, second = "00", fraction = "", utc, sign, hours, minutes] =
-    TIMESTAMP_PATTERN.exec(text) ?? [];
+  const [, date, hourMinute, second = "00", fraction = "", utc, sign, hours, minutes = "00"] =
+    TIMESTAMP_PATTERN.exec(text.trim()) ?? [];
   const wallText = `${date}T${hourMinute}:${second}.${fraction.padEnd(3, "0").slice(0, 3)}Z`;
   const wallTime = Date.parse(wallText);
   // `Date.parse` turns February 30 into a day in March.
@@ -81,15 +102,16 @@ export function parseTimestamp(text: string): ZonedTime | null {
 export function addUtcOffsets(
   argv: readonly string[],
   options: CliOptions,
+  now = Date.now(),
 ): { argv: string[]; changed: Pick<CliOptions, (typeof TIME_OPTIONS)[number][0]> } {
-  const changes = TIME_OPTIONS.flatMap(([name, flag]) => {
-    const value = addUtcOffset(options[name] ?? "");
+  const changes = TIME_OPTIONS.flatMap(([name, flag, edge]) => {
+    const value = addUtcOffset(options[name] ?? "", edge, now);
     return value === null ? [] : [{ name, flag, value }];
   });
   const convertPeriod = (period: string) =>
     period
       .split("..")
-      .map((time) => addUtcOffset(time) ?? time)
+      .map((time, index) => addUtcOffset(time, index === 0 ? "start" : "end", now) ?? time)
       .join("..");
   // The periods of `restore --undo` are arguments.
   const withPeriods = groupArguments(argv).flatMap(({ flag, words }) =>
@@ -102,8 +124,14 @@ export function addUtcOffsets(
 }
 
 /** Returns a local time with its UTC offset, or null for any other text. */
-function addUtcOffset(time: string): string | null {
-  const text = addMidnightToDate(time);
+function addUtcOffset(value: string, edge: PeriodEdge | null, now: number): string | null {
+  const text = value.trim();
+  const time = edge !== null && isDateAlone(text) ? parseTimeArgument(text, now, edge) : null;
+  if (time === now && edge === "end") return "now"; // the other clock may be behind
+  if (time !== null) {
+    const offset = getLocalUtcOffset(time);
+    return new Date(time + offset * 60_000).toISOString().replace("Z", formatUtcOffset(offset));
+  }
   const local = LOCAL_TIMESTAMP_PATTERN.test(text) ? parseTimestamp(text) : null;
   return local === null ? null : text + formatUtcOffset(local.utcOffsetMinutes);
 }
@@ -111,8 +139,4 @@ function addUtcOffset(time: string): string | null {
 /** Returns the UTC offset of this process's time zone at a Unix time in ms, in minutes east of UTC. */
 export function getLocalUtcOffset(time: number): number {
   return 0 - new Date(time).getTimezoneOffset(); // a negation would return -0 for UTC
-}
-
-function addMidnightToDate(text: string): string {
-  return /^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00` : text;
 }

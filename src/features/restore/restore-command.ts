@@ -23,7 +23,7 @@ import { ProgressBar } from "../../terminal/progress-bar.ts";
 import { runRedisCli } from "../../terminal/redis-cli.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
-import { parseTimeArgument } from "../../terminal/time-options.ts";
+import { isDateAlone, parseTimeArgument } from "../../terminal/time-options.ts";
 import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { sumKeyCounts } from "../backup/backup-manifest.ts";
 import { includeHiddenBackup, type BackupRepository } from "../backup/catalog/backup-catalog.ts";
@@ -254,7 +254,12 @@ function resolveSourceName(id: string | undefined, options: CliOptions): string 
     throw new UsageError(
       `${activity}: this option restores from the AOF archive and cannot be combined with a backup ID; remove ${id}, or put the time in quotes if it contains a space`,
     );
-  if (toTime === "latest") return ARCHIVE_END;
+  if (toTime.trim() === "latest") return ARCHIVE_END;
+  // The end of the day would include a mistake of that day, and its start would drop the day's writes.
+  if (isDateAlone(toTime))
+    throw new UsageError(`${activity}: a date alone could mean the start or the end of that day`, {
+      next: `add the time, such as ${toTime.trim()}T00:00 or ${toTime.trim()}T23:59:59`,
+    });
   const time = parseTimeArgument(toTime, Date.now());
   if (time === null)
     throw new UsageError(

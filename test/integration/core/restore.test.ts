@@ -440,6 +440,7 @@ describe("restore with invalid input", () => {
     expect(await expectUsageError("--commit", "--rollback")).toContain(
       "--commit and --rollback cannot be combined",
     );
+    expect(await expectUsageError("--to-time", "2026-01-31")).toContain("2026-01-31T23:59:59");
     expect(await expectUsageError(backupId, "--node", "redis-sentinel-1")).toContain(
       "specify one of redis-master",
     );

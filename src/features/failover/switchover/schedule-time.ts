@@ -23,7 +23,7 @@ const FORMAT_HINT =
  */
 export function parseScheduleTime(text: string, now: number): ZonedTime {
   const activity = `reading --at ${text}`;
-  const delayMs = parseDuration(text);
+  const delayMs = parseDuration(text.trim());
   const at = delayMs === null ? parseTimestamp(text) : addDelay(now, delayMs);
   if (at === null) throw new UsageError(`${activity}: not a valid time`, { next: FORMAT_HINT });
   if (at.time <= now)
