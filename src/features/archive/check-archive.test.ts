@@ -15,7 +15,7 @@ import { StoreAccessError } from "../backup/store/backup-store.ts";
 import { DamagedBackupError } from "../backup/verification/fetch-rdb.ts";
 import { readArchiveEnd } from "../restore/latest-time.ts";
 import { formatArchiveTime, listRecoveryWindows } from "./archive-chain.ts";
-import { readAofChainCatalog, readAofChainManifest } from "./chain-store.ts";
+import { readAofChainCatalog, readAofChainManifest, writeAofChainManifest } from "./chain-store.ts";
 import { checkArchive, recordArchiveDamage, type ArchiveCheckOptions } from "./check-archive.ts";
 
 const signal = new AbortController().signal;
@@ -149,6 +149,24 @@ it("refuses latest if a chain without a manifest was stored later, although its 
   expect(await readArchiveEnd(archive, "restoring", () => {})).toBe(archive.chain.until);
   flipBit(path);
   await expect(readArchiveEnd(archive, "restoring", () => {})).rejects.toThrow(`${id}.json is missing`);
+});
+
+it("refuses latest if a later chain is gone that the manifest or the cluster's record names", async () => {
+  const archive = await createArchive(2);
+  const { id, until } = archive.chain;
+  const chain = id.replace("-080000-", "-090000-");
+  const readEnd = (position: Parameters<typeof readArchiveEnd>[3] = null) =>
+    readArchiveEnd(archive, "restoring", () => {}, position);
+  const refusal = {
+    message: expect.stringContaining(`cannot find the newer chain ${chain}`),
+    next: expect.stringContaining(`replace latest with ${formatArchiveTime(until)}`),
+  };
+  const position = { location: archive.store.location, chain, restorableUntil: until + 2_000 };
+  await expect(readEnd(position)).rejects.toMatchObject(refusal);
+  for (const change of [{ chain: id }, { location: "/elsewhere" }, { restorableUntil: until }])
+    expect(await readEnd({ ...position, ...change })).toBe(until);
+  await writeAofChainManifest(archive.store, { ...archive.chain, successor: chain, ended: "it is large" });
+  await expect(readEnd()).rejects.toMatchObject(refusal);
 });
 
 it("refuses latest if an earlier version of the manifest was put back, but not after a killed run", async () => {

@@ -7,9 +7,15 @@ import {
   isFutureBackup,
   type BackupRepository,
 } from "../backup/catalog/backup-catalog.ts";
-import { formatOriginName, type BackupOwnerIdentity } from "../backup/catalog/backup-ownership.ts";
+import {
+  formatOriginName,
+  listExpectedBackups,
+  type BackupOwnerIdentity,
+} from "../backup/catalog/backup-ownership.ts";
 import { hasPassedVerification, sumKeyCounts, type BackupManifest } from "../backup/backup-manifest.ts";
 import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../backup/catalog/key-drop-decision.ts";
+import { selectUnclaimedFiles } from "../backup/catalog/unfinished-backups.ts";
+import { getFileStem } from "../backup/store/backup-store.ts";
 import { describeIsolatedSource } from "../backup/render-backups.ts";
 
 /** The backup that `latest` resolves to in a restore. */
@@ -47,6 +53,12 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
       !isFutureBackup(owner, each),
   );
   const newerUnreadable = unreadable.find(({ id }) => id > newest.id);
+  // Without the cluster's own record, only its data file shows that a backup has lost its manifest.
+  const orphans = listExpectedBackups(owner, store.location) === null ? catalog.orphanedFiles : [];
+  const [newerOrphan] = await selectUnclaimedFiles(
+    store,
+    orphans.filter((file) => /\.rdb(?:\.gz)?(?:\.age)?$/.test(file) && getFileStem(file) > newest.id),
+  );
   // IDs are in the local time of a host, so a lower ID does not prove that a backup is older.
   const inNewerFormat = unreadable.find(({ isNewerFormat }) => isNewerFormat);
   const futureDated = backups.find((each) => isFutureBackup(owner, each));
@@ -83,6 +95,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
   const ambiguities = [
     newerUnreadable &&
       `${newerUnreadable.id} is newer than ${newest.id}, but is unreadable: ${newerUnreadable.reason}`,
+    newerOrphan !== undefined && `${newerOrphan} is newer than ${newest.id}, but has no manifest`,
     withLaterWrites && `${withLaterWrites.id} is older than ${newest.id}, but its source had later writes`,
     ofPredecessor &&
       `the newest verified backup, ${newest.id}, has no keys, but ${ofPredecessor.id}, from the cluster ${formatOriginName(ofPredecessor)}, has ${formatTotalKeys(ofPredecessor.expected.keys)}`,

@@ -2,6 +2,7 @@ import { createRefusalError } from "../../base/errors.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { advise, vedette } from "../../base/remedy.ts";
+import type { AofArchiveState } from "../../state/state-records.ts";
 import { checkManifest, listIdsWithoutManifest } from "../archive/check-archive.ts";
 import {
   findLastRestorableSecond,
@@ -32,12 +33,14 @@ import { tryIncludeHiddenBackups } from "../backup/store/backup-store.ts";
 /**
  * Resolves `--to-time latest` to the last second that the archive can restore (Unix ms), and reports it.
  *
+ * @param position the cluster's record of its archive, read before this call
  * @throws {VedetteError} if there is no archive, or if its end or its cluster is uncertain
  */
 export async function readArchiveEnd(
   { store: visible, owner }: BackupRepository,
   action: string,
   report: Reporter,
+  position: Pick<AofArchiveState, "location" | "chain" | "restorableUntil"> | null = null,
 ): Promise<number> {
   // A delete marker on the newest chain must not make an older time the latest.
   const store = await tryIncludeHiddenBackups(visible, ["chain-"], report);
@@ -56,6 +59,15 @@ export async function readArchiveEnd(
         },
       );
   }
+  const isRecordNewer =
+    owner.source === undefined &&
+    position?.location === store.location &&
+    (position.restorableUntil ?? 0) > until;
+  for (const id of [newest.successor, isRecordNewer ? position.chain : null])
+    if (typeof id === "string" && (await readAofChainManifest(store, id)) === null)
+      throw new DamagedBackupError(`${action}: cannot find the newer chain ${id} in ${store.location}`, {
+        next: `put its files back if you have a copy, or replace latest with ${formatArchiveTime(until)} to use the older data`,
+      });
   // An active chain may have grown since its manifest was read.
   if (
     isManifestOutdated(newest, listing) &&

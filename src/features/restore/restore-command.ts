@@ -9,6 +9,7 @@ import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
 import { withUnlockedTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
+import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, type Io } from "../../terminal/io.ts";
@@ -301,11 +302,17 @@ async function withSourceRequest(
   const isReadOnly = options.inspect === true || options.dryRun === true;
   if (options.inspect !== true && (options.keys ?? options.into ?? options.resume) === undefined)
     assertOtherCluster(owner, activity);
+  const readEnd = async () => {
+    const position = await sourceCtx.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
+    return formatArchiveTime(
+      await readArchiveEnd({ store, owner }, activity, (line) => io.log(line), position),
+    );
+  };
   const resolvedName =
     sourceName === "latest"
       ? await selectLatestBackup(io, { store, owner }, options.yes === true, isReadOnly)
       : sourceName === ARCHIVE_END
-        ? formatArchiveTime(await readArchiveEnd({ store, owner }, activity, (line) => io.log(line)))
+        ? await readEnd()
         : sourceName;
   const identities = readAgeIdentities(sourceCtx.topology, options.identity ?? null);
   const progressBar = new ProgressBar(io);

@@ -644,6 +644,16 @@ describe("backup commands", () => {
     expect((await run("backup", "list")).out).toContain("no backups");
   });
 
+  it("refuses `latest` after the newest backup's manifest was deleted, and accepts the ID that it names", async () => {
+    const create = async () => (JSON.parse((await run("backup", "--json")).out) as BackupManifest).id;
+    const [older, newer] = [await create(), await create()];
+    rmSync(join(dir, `${newer}.json`));
+    const refusal = { code: 1, err: expect.stringMatching(`${newer}[^]*replace latest with ${older}`) };
+    expect(await run("restore", "latest", "--yes")).toMatchObject(refusal);
+    expect(await run("backup", "download", "latest", "--out", join(dir, "out.rdb"))).toMatchObject(refusal);
+    expect((await run("restore", older, "--dry-run")).code).toBe(0);
+  });
+
   it("ignores the backups of another cluster with the same name until they are imported", async () => {
     const created = await run("backup", "--json");
     expect(created.code, created.err).toBe(0);

@@ -28,6 +28,7 @@ import {
   loadBackupOwnerIdentity,
   type BackupOwnerIdentity,
 } from "./backup-ownership.ts";
+import { claimBackupFile } from "./unfinished-backups.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 
@@ -115,6 +116,31 @@ describe("backup catalog", () => {
       { id: "dump-2", verified: { ok: false, problems: [`the backup file ${newer.file} is missing`] } },
     ]);
     expect(selectBackupsToModify(repository, catalog, ["dump-2"], "x")).toMatchObject([{ id: "dump-2" }]);
+  });
+
+  it("refuses latest if the cluster has recorded a newer backup in this store, and still finds an ID", async () => {
+    await storeBackups(createOwnBackup("dump-1"));
+    const find = (id: string, location: string, ids: string[]) =>
+      findBackup({ store, owner: createOwner({ expectedBackups: { location, ids } }) }, id, "restoring");
+    await expect(find("latest", store.location, ["dump-1", "dump-2"])).rejects.toMatchObject({
+      message: expect.stringContaining("cannot find the newer backup dump-2"),
+      next: expect.stringContaining("replace latest with dump-1"),
+    });
+    expect((await find("dump-1", store.location, ["dump-1", "dump-2"])).id).toBe("dump-1");
+    expect((await find("latest", store.location, ["dump-0", "dump-1"])).id).toBe("dump-1");
+    expect((await find("latest", "/elsewhere", ["dump-2"])).id).toBe("dump-1");
+  });
+
+  it("makes latest ambiguous without the cluster's records if a newer data file has no manifest", async () => {
+    const [older, newer] = [createOwnBackup("dump-1"), createOwnBackup("dump-2")];
+    await storeBackups(older, newer);
+    await store.delete("dump-2.json");
+    const resolve = async (change: Partial<BackupOwnerIdentity> = {}) =>
+      (await resolveLatestBackup({ store, owner: createOwner(change) })).ambiguity;
+    expect(await resolve()).toContain(`${newer.file} is newer than dump-1, but has no manifest`);
+    expect(await resolve({ expectedBackups: { location: store.location, ids: ["dump-1"] } })).toBe("");
+    await claimBackupFile(store, older.origin, newer.file, options);
+    expect(await resolve()).toBe("");
   });
 
   it("finds visible backups when the store refuses to list hidden versions", async () => {

@@ -17,6 +17,7 @@ import { readManifests, type UnreadableManifest } from "./read-manifests.ts";
 import {
   isBackupOwnedBy,
   groupBackupsByOriginCluster,
+  listExpectedBackups,
   selectRestoreCandidates,
   formatOriginName,
   describeForeignOrigin,
@@ -159,7 +160,7 @@ export async function findBackup(
  * is a hidden backup only if no verified one is visible.
  *
  * @throws VedetteError if there is no such backup; the message describes the available ones. Also if the backup has a
- *   newer format or no data file, or the store refuses it, or if such a backup may be the latest one.
+ *   newer format or no data file, or the store refuses it, or if such a backup or a missing one may be the latest.
  */
 export function selectBackup(
   repository: BackupRepository,
@@ -201,6 +202,7 @@ export function selectBackup(
     throw new VedetteError(`${action}: cannot find its data file ${withoutData.file} in ${store.location}`, {
       next: advise`put the file back if you have a copy, or pass the ID of another backup from ${vedette`backup list`}`,
     });
+  if (found !== undefined && id === "latest") assertNoNewerBackupMissing(repository, catalog, found, action);
   if (found !== undefined) return found;
   if (unreadableMatch !== undefined)
     throw new VedetteError(`${action}: ${id} in ${store.location} is unreadable: ${unreadableMatch.reason}`, {
@@ -211,6 +213,24 @@ export function selectBackup(
   throw new VedetteError(`${action}: ${store.location} has ${what} for cluster ${owner.cluster}${detail}`, {
     next,
   });
+}
+
+function assertNoNewerBackupMissing(
+  { store, owner }: BackupRepository,
+  { backups, others, unreadable, withoutData }: BackupCatalog,
+  found: BackupManifest,
+  action: string,
+): void {
+  const stored = new Set([...backups, ...others, ...unreadable, ...withoutData].map(({ id }) => id));
+  // On hosts, the record can be outdated, and name older backups that another host has pruned.
+  const missing = listExpectedBackups(owner, store.location)?.findLast(
+    (id) => id > found.id && !stored.has(id),
+  );
+  if (missing === undefined) return;
+  throw createRefusalError(
+    `${action}: cannot find the newer backup ${missing} in ${store.location}, although this cluster has not deleted it`,
+    `put its files back if you have a copy, or replace latest with ${found.id} to use the older data`,
+  );
 }
 
 /**

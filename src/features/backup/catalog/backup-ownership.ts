@@ -2,7 +2,7 @@ import { UsageError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import type { ImportedBackupOrigin, BackupOrigin, OwnBackupOrigin } from "../../../state/backup-origin.ts";
 import type { Context } from "../../../engine/context.ts";
-import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
+import { BACKUP_INVENTORY_RECORD, IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
 import { isImported } from "./import-policy.ts";
 
 /** Identifies the cluster that created an item in a backup store. */
@@ -33,6 +33,8 @@ export interface BackupOwnerIdentity {
    * history cannot be forged with write access to the store.
    */
   isInHistory: (item: Pick<BackupOwnershipFields, "id" | "bytes">) => boolean;
+  /** The backups that the cluster has recorded in a store, and has not deleted. */
+  expectedBackups?: { location: string; ids: readonly string[] };
   /** The time of the access (Unix time in ms). */
   now: number;
   /** The cluster whose backups and chains are read in place of the owner's; see `selectSourceCluster`. */
@@ -58,7 +60,22 @@ export async function loadBackupOwnerIdentity({
   );
   const isInHistory: BackupOwnerIdentity["isInHistory"] = ({ id, bytes }) =>
     createdBackups.has(`${id} ${bytes}`);
-  return { cluster: topology.name, origin, imported, isInHistory, now: clock.now() };
+  const owner = { cluster: topology.name, origin, imported, isInHistory, now: clock.now() };
+  const inventory = await runtime.store.read(BACKUP_INVENTORY_RECORD);
+  if (inventory === null || inventory.originId !== origin?.id) return owner;
+  const { location, ids, missingNewest } = inventory;
+  return {
+    ...owner,
+    expectedBackups: { location, ids: missingNewest === null ? ids : [...ids, missingNewest] },
+  };
+}
+
+/** Returns the IDs of the backups that a store must have, or null if the cluster has no record of that store or source. */
+export function listExpectedBackups(
+  { expectedBackups, source }: BackupOwnerIdentity,
+  location: string,
+): readonly string[] | null {
+  return source === undefined && expectedBackups?.location === location ? expectedBackups.ids : null;
 }
 
 /**

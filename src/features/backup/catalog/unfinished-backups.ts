@@ -41,6 +41,12 @@ export async function releaseBackupFile(
     await store.delete(getMarkerName(origin, file)).catch(() => {});
 }
 
+/** Returns those of the data files that no running or killed backup has claimed. */
+export async function selectUnclaimedFiles(store: BackupStore, files: readonly string[]): Promise<string[]> {
+  const markers = files.length > 0 && isAbsolute(store.location) ? await store.list(MARKER_PREFIX) : [];
+  return files.filter((file) => !markers.some(({ name }) => name.endsWith(`.${file}`)));
+}
+
 /** Deletes the temporary files and the data files that this cluster's killed backups have left. Does nothing while a backup runs. */
 export async function deleteUnfinishedBackups(
   ctx: Context,
