@@ -288,7 +288,7 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "lost-writes [id]",
     summary: "show whether failovers lost writes, or replay those writes",
-    argument: "ID of one failover (default: all)",
+    argument: "ID of one failover (default: all; with --apply, the open and proven losses)",
     options: [
       ["--values", "show values as well as keys; with --json, in full"],
       ["--export <file>", "export the writes in RESP format, for redis-cli --pipe"],

@@ -81,7 +81,7 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
     expect(reports).toMatchObject([{ node: cluster.getNode(isolated), commands: 2 }]);
     await cluster.vedette("lost-writes", "--export", "lost.resp");
     expect(readFileSync(join(cluster.dir, "lost.resp"), "utf8").match(/incr/gi)).toHaveLength(2);
-    expect(await cluster.vedetteOn(isolated, "lost-writes", "--apply", "--yes")).toContain(
+    expect(await cluster.vedetteOn(isolated, "lost-writes", reports[0]!.id, "--apply", "--yes")).toContain(
       "2 writes replayed",
     );
     expect(await cluster.vedetteOn(other, "lost-writes", "--apply", "--yes")).toContain(

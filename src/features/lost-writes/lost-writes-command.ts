@@ -107,7 +107,7 @@ async function runSelectedAction(
       invocation,
       ctx,
       replayLostWritesOperation,
-      { entries },
+      { entries: args[0] === undefined ? selectOpenLosses(io, entries, failovers) : entries },
       {
         plan: ({ previews }) => renderLostWritesReplayReport(previews, false),
         result: ({ results }) => renderReplayOutcome(results),
@@ -141,6 +141,28 @@ async function runSelectedAction(
     io.out("no failover is recorded");
   else io.out(renderEntries({ failovers, listings, unreadable }, values, io.colors));
   return 0;
+}
+
+/**
+ * Returns the saved writes that a replay without an ID includes, and names the others. Clients may have repeated the writes
+ * of an "unknown", and an operator has already decided about an acknowledged loss.
+ */
+function selectOpenLosses(
+  io: Io,
+  entries: readonly LostWrites[],
+  failovers: readonly LossAnswer[],
+): LostWrites[] {
+  return entries.filter(({ id }) => {
+    const { answer, review = "closed" } = failovers.find((each) => each.id === id) ?? {};
+    if (answer === "lost" && review === "open") return true;
+    const reason = review === "closed" ? "its incident is closed" : "its loss is not proven";
+    io.log(
+      formatAdvice(
+        advise`skipping ${id}, because ${reason}; to replay it anyway, run ${vedette`lost-writes ${id} --apply`}`,
+      ),
+    );
+    return false;
+  });
 }
 
 /** Returns the advice for a failover whose lost writes cannot all be listed. */
@@ -282,7 +304,6 @@ export function renderEntries(
         "\n  ",
       ),
     );
-  // Without an ID, a replay would include the writes of an "unknown", which clients may have repeated.
   const replayId = listings.length === 1 ? (listings[0]?.entry.id ?? "") : "ID";
   if (listings.length > 0)
     blocks.push(
@@ -339,7 +360,7 @@ function renderLostWritesReplayReport(
 ): string {
   if (reports.length === 0)
     return formatAdvice(
-      advise`no writes are saved for a replay; ${vedette`history --incidents`} shows any other losses`,
+      advise`no open, proven loss has saved writes; ${vedette`history --incidents`} shows any other losses`,
     );
   const lines = reports.flatMap(([{ id }, { replayed, skipped, causes, changedKeys, unsupported }]) => [
     `${id}: ${pluralize(replayed, "write")} ${done ? "replayed" : "can be replayed"}${skipped > 0 ? `, ${skipped} skipped (still saved)` : ""}`,

@@ -368,7 +368,7 @@ class GuardedReplayWriter {
     if (watchError !== undefined)
       throw new VedetteError(`${REPLAY_ACTION}: sending WATCH`, {
         cause: watchError,
-        next: advise`allow WATCH on the master, then run ${vedette`lost-writes --apply`} again`,
+        next: "allow WATCH on the master, then run the command again",
       });
     const currentStates = await fetchKeyStates(redis, keys);
     for (const key of keys)

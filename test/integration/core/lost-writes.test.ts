@@ -312,9 +312,10 @@ describe("lost writes with the AOF enabled", () => {
     expect(await Promise.all(written)).toEqual(["OK"]);
     client.close();
     expect(drillRun.writes.lost).toBeGreaterThan(0);
-    expect(await waitForLostWrites(oldMaster)).toMatchObject({ commands: 1 });
+    const { id: entryId, commands } = await waitForLostWrites(oldMaster);
+    expect(commands).toBe(1);
     expect(drillRun.checks.find(({ id }) => id === "dropped")?.measured).toMatch(/^1 write /);
-    expect((await run("lost-writes", "--apply", "--yes")).out).toContain("1 write replayed");
+    expect((await run("lost-writes", entryId, "--apply", "--yes")).out).toContain("1 write replayed");
   });
 
   it("reports when a drill cannot determine which writes it lost", async () => {

@@ -75,7 +75,8 @@ it("lists the writes that waited for a frozen master, and answers unknown", asyn
       action: expect.stringMatching(/vedette lost-writes .* vedette restore .*-copy-redis-master /),
     },
   ]);
-  await runOrFail(cluster, "lost-writes", "--apply", "--yes");
+  const { failovers } = await waitForAnswers();
+  await runOrFail(cluster, "lost-writes", failovers[0]!.id, "--apply", "--yes");
   await runOrFail(cluster, "lost-writes");
   expect(await listIncidents()).toMatchObject([{ kind: "possible-loss" }]);
 });

@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import type { Incident } from "../../../src/cluster/incident.ts";
 import { archiveAof } from "../../../src/features/archive/archive-aof.ts";
 import { formatArchiveTime } from "../../../src/features/archive/archive-chain.ts";
 import { readAofChainCatalog, writeAofChainManifest } from "../../../src/features/archive/chain-store.ts";
@@ -10,6 +11,7 @@ import { DirectoryBackupStore } from "../../../src/features/backup/store/directo
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
+import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
 import { getLostCommandsBlob, saveKeyDigests, saveLostWrites } from "../../../src/state/lost-writes-store.ts";
 import { writeAllTypes } from "../../support/all-types.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
@@ -20,6 +22,7 @@ import { waitFor } from "../../support/wait-timeout.ts";
 /** Encodes commands, given as lines of space-separated arguments, in AOF format. */
 const toAof = (...lines: string[]) => Buffer.concat(lines.map((line) => encodeRespCommand(line.split(" "))));
 
+const ENTRY_ID = "20260101-000000-redis-master";
 const SCRIPT = "EVAL redis.call('SET','planted',1) 0";
 const LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
 
@@ -41,7 +44,7 @@ describe("stored commands", () => {
 
   /** Stores lost writes. `absentKeys` (`DB:KEY`) are recorded as absent on the new master. */
   async function plantLostWrites(aof: Buffer, absentKeys: string[]): Promise<void> {
-    const [id, at, node] = ["20260101-000000-redis-master", Date.now(), "redis-master"];
+    const [id, at, node] = [ENTRY_ID, Date.now(), "redis-master"];
     const times = { at, from: at, until: at };
     const counts = {
       commands: 1,
@@ -69,6 +72,32 @@ describe("stored commands", () => {
     await saveLostWrites(store, entry);
   }
 
+  it("lost-writes --apply without an ID replays only an open, proven loss, and names the others", async () => {
+    const { store } = cluster.runtime;
+    onTestFinished(() => store.write(INCIDENTS_RECORD, null));
+    await plantLostWrites(toAof("SET lost 1"), ["0:lost"]);
+    const applyAll = async (incidents: Incident[]) => {
+      await store.write(INCIDENTS_RECORD, incidents);
+      const { code, err } = await run("lost-writes", "--apply", "--yes");
+      return [code, err.includes(`lost-writes ${ENTRY_ID} --apply`), await call("GET", "lost")];
+    };
+    const open: Incident = {
+      id: ENTRY_ID,
+      kind: "lost-writes",
+      time: Date.now(),
+      node: null,
+      message: "lost",
+    };
+    const acknowledgment = { by: "test", at: Date.now(), reason: "repeated by the clients" };
+    for (const incidents of [
+      [],
+      [{ ...open, acknowledgment }],
+      [{ ...open, kind: "possible-loss" as const }],
+    ])
+      expect(await applyAll(incidents)).toEqual([0, true, null]);
+    expect(await applyAll([open])).toEqual([0, false, "1"]);
+  });
+
   it("lost-writes --apply creates no key again after its expiry time", async () => {
     const future = Date.now() + 600_000;
     const aof = toAof(
@@ -86,7 +115,7 @@ describe("stored commands", () => {
       "DECR live",
     );
     await plantLostWrites(aof, ["0:session", "0:quota", "0:rate", "0:live"]);
-    expect((await run("lost-writes", "--apply", "--yes")).code).toBe(1);
+    expect((await run("lost-writes", ENTRY_ID, "--apply", "--yes")).code).toBe(1);
     expect([await call("KEYS", "*"), await call("GET", "live")]).toEqual([["live"], "9"]);
   });
 
@@ -95,7 +124,7 @@ describe("stored commands", () => {
     const forbidden = ["ACL SETUSER thief on nopass +@all", SCRIPT, "FLUSHALL"];
     const transactions = forbidden.flatMap((line) => ["MULTI", "SET a 1", line, "EXEC"]);
     await plantLostWrites(toAof("MULTI", "SET b 1", "INCR b", "EXEC", ...transactions), ["0:a", "0:b"]);
-    const { out } = await run("lost-writes", "--apply", "--yes");
+    const { out } = await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     expect(await call("ACL", "USERS")).not.toContain("thief");
     expect(await call("MGET", "a", "planted", "bystander", "b")).toEqual([null, null, "1", "2"]);
     expect(out).toMatch(/2 writes replayed, 6 skipped \(still saved\)\n.*: ACL, EVAL, FLUSHALL/);
@@ -108,12 +137,12 @@ describe("stored commands", () => {
     const aof = toAof(...order, ...flush, ...fillers, "HSET order:1 status shipped");
     await plantLostWrites(aof, ["0:order:1", "0:orders", "0:counter", "1:hits"]);
     await call("RPUSH", "orders", "2");
-    const { out, err } = await run("lost-writes", "--apply", "--yes");
+    const { out, err } = await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     expect(await call("HGETALL", "order:1")).toEqual([]);
     expect(await call("GET", "counter")).toBe("5000");
     expect(err).toContain("5000 writes can be replayed, 6 skipped");
     expect(out).toContain("5000 writes replayed, 6 skipped");
-    await run("lost-writes", "--apply", "--yes");
+    await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     expect(await call("EXISTS", "order:1")).toBe(0);
   });
 
@@ -127,10 +156,10 @@ describe("stored commands", () => {
     // The second batch fails, before the replay has removed the first one from the saved writes.
     const user = String(await call("ACL", "WHOAMI"));
     await call("ACL", "SETUSER", user, "-set");
-    const interrupted = await run("lost-writes", "--apply", "--yes");
+    const interrupted = await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     await call("ACL", "SETUSER", user, "+set");
     expect([interrupted.code, await call("LPOP", "queue")]).toEqual([1, "job"]);
-    const { out } = await run("lost-writes", "--apply", "--yes");
+    const { out } = await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     expect(await call("LLEN", "queue")).toBe(0);
     expect(await call("MGET", "counter", "later")).toEqual(["4999", "1"]);
     expect(out).toContain("an interrupted replay may already have written: 5000");
@@ -174,7 +203,7 @@ describe("stored commands", () => {
       onMaster(async (redis) => (await redis.callPipelined([["SELECT", db], command]))[1]);
     await callInDatabase(1, "SET", "k", "newer");
     await callInDatabase(2, "SET", "m", "newer");
-    const { out } = await run("lost-writes", "--apply", "--yes");
+    const { out } = await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     expect([await callInDatabase(1, "GET", "k"), await callInDatabase(3, "GET", "k")]).toEqual([
       "newer",
       "lost",
@@ -184,7 +213,7 @@ describe("stored commands", () => {
 
   it("lost-writes --apply does not write to database 0 in place of a database that does not exist", async () => {
     await plantLostWrites(toAof("SELECT 99", "SET k lost"), ["99:k"]);
-    await run("lost-writes", "--apply", "--yes");
+    await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     expect(await call("GET", "k")).toBeNull();
   });
 
@@ -192,7 +221,7 @@ describe("stored commands", () => {
     await plantLostWrites(toAof("SET k lost"), ["0:k"]);
     const user = String(await call("ACL", "WHOAMI"));
     await call("ACL", "SETUSER", user, "-watch");
-    const { code, err } = await run("lost-writes", "--apply", "--yes");
+    const { code, err } = await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     await call("ACL", "SETUSER", user, "+watch");
     expect(await call("GET", "k")).toBeNull();
     expect([code, err]).toEqual([1, expect.stringContaining("WATCH")]);
@@ -203,7 +232,7 @@ describe("stored commands", () => {
     const aof = toAof(`SET large ${"x".repeat(100_000)}`, ...fillers, "SET large lost");
     await plantLostWrites(aof, ["0:large", "0:counter"]);
     // A value above the digest limit has no known state, so a client's write cannot be ruled out.
-    const { out } = await run("lost-writes", "--apply", "--yes");
+    const { out } = await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     expect(out).toMatch(/5000 writes replayed, 1 skipped \(still saved\)\n.*: large/);
   });
 
@@ -223,7 +252,7 @@ describe("stored commands", () => {
       timeoutMs: 10_000,
       describeState: () => call("INFO", "clients"),
     });
-    const { out } = await run("lost-writes", "--apply", "--yes");
+    const { out } = await run("lost-writes", ENTRY_ID, "--apply", "--yes");
     await client;
     expect(await call("LRANGE", "list", "0", "-1")).toEqual(["newer", "lost"]);
     expect(await call("MGET", "filler0", "filler4998")).toEqual(["2", "2"]);
