@@ -11,7 +11,7 @@ import { formatCommand, listArguments, type WriteCountsJson } from "./writes-jso
 const CHART_WIDTH = 20;
 const CHART_LEVELS = " ▁▂▃▄▅▆▇█";
 const MAX_LISTED_GROUPS = 30;
-const MAX_LISTED_BURSTS = 10;
+const MAX_LISTED_BURSTS = 50;
 const MAX_VALUE_BYTES = 200;
 
 /** Renders the largest groups with a chart each, and then the bursts and flushes of all groups. */
@@ -29,11 +29,10 @@ export function renderWriteCounts({ from, until, groups }: WriteCountsJson, colo
       `${first}..${last}`,
       `|${renderChart(counts)}|`,
     ]);
-  const bursts = groups
-    .flatMap(({ db, command, prefix, burst, first, last, writes }) => {
-      const span = prefix === null ? { from: first, until: last, writes } : burst;
-      return span === null ? [] : [{ ...span, db, command, prefix }];
-    })
+  const allBursts = groups.flatMap(({ db, command, prefix, bursts }) =>
+    bursts.map((burst) => ({ ...burst, db, command, prefix })),
+  );
+  const bursts = allBursts
     .toSorted((a, b) => Number(b.prefix === null) - Number(a.prefix === null) || b.writes - a.writes)
     .slice(0, MAX_LISTED_BURSTS)
     .toSorted((a, b) => a.from.localeCompare(b.from))
@@ -58,6 +57,11 @@ export function renderWriteCounts({ from, until, groups }: WriteCountsJson, colo
           "",
           colors.bold("Bursts, and commands without keys:"),
           ...renderTable([...columns, "PERIOD"], bursts),
+          ...(allBursts.length > bursts.length
+            ? [
+                `... and ${pluralize(allBursts.length - bursts.length, "smaller burst")}; narrow the period, or add --json`,
+              ]
+            : []),
           "",
           `To preview the data without such writes, run ${formatAdvice(vedette`restore --undo PERIOD --keys PATTERN --dry-run`)}.`,
         ]),

@@ -121,6 +121,8 @@ export interface Burst {
   firstInterval: number;
   lastInterval: number;
   writes: number;
+  /** The writes of its busiest interval. */
+  peak: number;
 }
 
 const MIN_BURST_WRITES = 20;
@@ -128,15 +130,27 @@ const MIN_BURST_WRITES = 20;
 const BURST_FACTOR = 10;
 const BURST_EDGE_FACTOR = 3;
 
-/** Returns the burst around the busiest interval, or null if no interval stands out. It is only a hint for the operator. */
-export function findBurst(counts: readonly number[]): Burst | null {
+/** Returns the runs of intervals that stand out, oldest first. They are only a hint for the operator. */
+export function findBursts(counts: readonly number[]): Burst[] {
   const usual = counts.toSorted((a, b) => a - b)[Math.floor(counts.length / 2)] ?? 0;
-  const peak = Math.max(...counts);
-  if (peak < Math.max(MIN_BURST_WRITES, BURST_FACTOR * usual)) return null;
-  const isQuiet = (count: number): boolean => count <= Math.max(BURST_EDGE_FACTOR * usual, BURST_EDGE_FACTOR);
-  const busiest = counts.indexOf(peak);
-  const firstInterval = counts.slice(0, busiest).findLastIndex(isQuiet) + 1;
-  const length = [...counts.slice(firstInterval), 0].findIndex(isQuiet);
-  const writes = counts.slice(firstInterval, firstInterval + length).reduce((sum, count) => sum + count, 0);
-  return { firstInterval, lastInterval: firstInterval + length - 1, writes };
+  return findRuns(counts, BURST_EDGE_FACTOR * Math.max(usual, 1)).filter(
+    ({ peak }) => peak >= Math.max(MIN_BURST_WRITES, BURST_FACTOR * usual),
+  );
+}
+
+/** Returns the runs of consecutive intervals that each have more than `quietCount` writes, oldest first. */
+export function findRuns(counts: readonly number[], quietCount: number): Burst[] {
+  const runs: Burst[] = [];
+  for (const [interval, count] of counts.entries()) {
+    if (count <= quietCount) continue;
+    const run = runs.at(-1);
+    if (run?.lastInterval === interval - 1)
+      Object.assign(run, {
+        lastInterval: interval,
+        writes: run.writes + count,
+        peak: Math.max(run.peak, count),
+      });
+    else runs.push({ firstInterval: interval, lastInterval: interval, writes: count, peak: count });
+  }
+  return runs;
 }

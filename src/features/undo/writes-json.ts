@@ -3,7 +3,7 @@ import type { JsonHeader } from "../../base/json-header.ts";
 import { escapeKeyName, escapeName } from "../../base/untrusted-names.ts";
 import { formatArchiveTime, toWindowJson, type RecoveryWindow } from "../archive/archive-chain.ts";
 import type { ArchivedWrite, KeyRef } from "./archived-writes.ts";
-import { findBurst, type WriteCounter, type WriteGroup } from "./write-counter.ts";
+import { findBursts, findRuns, type Burst, type WriteCounter, type WriteGroup } from "./write-counter.ts";
 
 /** The number of writes of one command to keys with the same prefix. */
 export interface WriteGroupJson extends Pick<WriteGroup, "db" | "prefix" | "writes"> {
@@ -13,6 +13,12 @@ export interface WriteGroupJson extends Pick<WriteGroup, "db" | "prefix" | "writ
   first: string;
   /** The second of the last write. */
   last: string;
+}
+
+interface BurstJson {
+  from: string;
+  until: string;
+  writes: number;
 }
 
 /** The output of `vedette backup writes --json`. */
@@ -28,8 +34,10 @@ export interface WriteCountsJson extends JsonHeader {
   groups: (WriteGroupJson & {
     /** The writes in each interval, starting at `from`. */
     counts: number[];
-    /** The seconds in which the group had far more writes than usual. */
-    burst: { from: string; until: string; writes: number } | null;
+    /** The periods in which the group had far more writes than usual, oldest first. For a command without keys, all of its periods. */
+    bursts: BurstJson[];
+    /** The period with the highest rate, if that was far above the usual one. */
+    burst: BurstJson | null;
   })[];
 }
 
@@ -70,13 +78,19 @@ export function toWriteCountsJson(
   const { intervalMs, intervalCount } = counter;
   const groups = counter.list().map((group) => {
     const counts = Array.from({ length: intervalCount }, (_, interval) => group.counts.get(interval) ?? 0);
-    const found = findBurst(counts);
-    const burst = found && {
-      from: formatArchiveTime(Math.max(group.first, period.from + found.firstInterval * intervalMs)),
-      until: formatArchiveTime(Math.min(group.last, period.from + (found.lastInterval + 1) * intervalMs - 1)),
-      writes: found.writes,
+    const toJson = ({ firstInterval, lastInterval, writes }: Burst): BurstJson => ({
+      from: formatArchiveTime(Math.max(group.first, period.from + firstInterval * intervalMs)),
+      until: formatArchiveTime(Math.min(group.last, period.from + (lastInterval + 1) * intervalMs - 1)),
+      writes,
+    });
+    const bursts = findBursts(counts);
+    const [busiest] = bursts.toSorted((a, b) => b.peak - a.peak);
+    return {
+      ...toWriteGroupJson(group),
+      counts,
+      bursts: (group.prefix === null ? findRuns(counts, 0) : bursts).map(toJson),
+      burst: busiest === undefined ? null : toJson(busiest),
     };
-    return { ...toWriteGroupJson(group), counts, burst };
   });
   const [from, until] = [formatArchiveTime(period.from), formatArchiveTime(period.until)];
   return {
