@@ -30,6 +30,7 @@ interface SiteOptions {
   backup?: string;
   config?: string;
   yaml?: string;
+  replicas?: number;
 }
 
 /** A source that archives every second, and its store. Both are deleted after the test. */
@@ -69,10 +70,10 @@ export class SourceSite {
   }
 }
 
-async function createSite(store: string, { backup = "", config = "", yaml = "" }: SiteOptions) {
+async function createSite(store: string, { backup = "", config = "", yaml = "", replicas = 2 }: SiteOptions) {
   const cluster = await LiveCluster.create(
     `backup: { dir: ${store}, pointInTime: true, archiveInterval: 1s${backup} }
-redis: { port: BASE, replicas: 2, config: { enable-debug-command: local${config} } }
+redis: { port: BASE, replicas: ${replicas}, config: { enable-debug-command: local${config} } }
 ${yaml}`,
   );
   onTestFinished(() => cluster.destroy());
