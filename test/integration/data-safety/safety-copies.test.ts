@@ -30,7 +30,7 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 import { STOPPED_FILES_RECORD } from "../../../src/state/stop-record.ts";
 
-// The longer scenarios of core/outdated-files.test.ts.
+// The longer scenarios of outdated-files.test.ts.
 
 describe("a host crash", () => {
   it("keeps all keys if `up` has just disabled the AOF, or is still enabling it", async () => {
