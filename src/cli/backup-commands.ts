@@ -69,7 +69,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     options: [
       ["--since <time>", "start at this time: 2026-01-31T12:00:03Z, or 1h for an hour ago (default: 10m)"],
       ["--until <time>", "with --since, end with this second (default: the end of the archive)"],
-      ["--keys <pattern>", "only the writes to keys that match this glob-style pattern"],
+      ["--keys <pattern>", "only the writes to keys that match this glob-style pattern (repeatable)"],
       ["--db <numbers>", "only the writes in these databases, separated by commas"],
       ["--command <names>", "only these commands, separated by commas"],
       ["--list", "list each write instead of counting them"],
@@ -143,27 +143,32 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     load: async () => (await import("../features/recovery/test-restore-command.ts")).runTestRestoreCommand,
   },
   {
-    usage: "restore [id]",
+    usage: "restore [id...]",
     summary:
       "replace all data with a backup or any RDB file, copy some of its keys (--keys), or undo writes (--undo)",
     argument:
-      "ID of a backup, a safety copy or saved values, `latest`, or the path of an RDB file; with --undo, a period FROM..TO",
+      "ID of a backup, a safety copy or saved values, `latest`, or the path of an RDB file; with --undo, one or more periods FROM..TO",
     common: true,
     options: [
       [
         "--keys <pattern>",
-        "copy the missing keys that match this glob-style pattern into the running cluster",
+        "copy the missing keys that match this glob-style pattern into the running cluster (repeatable)",
       ],
       [
         "--undo",
         "with --keys, remove the effects of the matching writes from the second FROM through the second TO, and keep all other writes",
       ],
       ["--command <names>", "with --undo, select only these commands, separated by commas"],
+      ["--accept <risks>", "with --undo, do not leave keys alone for these reasons, separated by commas"],
+      [
+        "--into-db <number>",
+        "with --undo and --db, only copy the values from just before the writes into this empty database",
+      ],
       ["--db <numbers>", "with --keys, select only these databases, separated by commas"],
       ["--lost-writes <id>", "with --keys, copy only the keys of this failover's saved writes"],
       [
         "--overwrite",
-        "with --keys, also replace the keys that have another value or TTL, after saving their values; with --undo, those that an earlier repair has replaced",
+        "with --keys, also replace the keys that have another value or TTL, after saving their values; with --undo, those that a key restore has replaced",
       ],
       [
         "--commit",
@@ -177,7 +182,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ],
       [
         "--before-flush",
-        "with --to-time and --keys, also include the later writes up to the next FLUSHALL or FLUSHDB",
+        "with --to-time, and --keys or --inspect, also include the later writes up to the next FLUSHALL or FLUSHDB",
       ],
       [
         "--node <node>",

@@ -151,7 +151,7 @@ describe("exit codes", () => {
     const listShownCommands = () => all.filter((usage) => stdout.includes(`\n  ${usage}  `));
     expect(await runCli(["--help"], io)).toBe(0);
     expect(listShownCommands()).toHaveLength(10);
-    expect(listShownCommands()).toEqual(expect.arrayContaining(["restore [id]", "connect-info"]));
+    expect(listShownCommands()).toEqual(expect.arrayContaining(["restore [id...]", "connect-info"]));
     expect(stdout).toContain("vedette --help --all");
     stdout = "";
     expect(await runCli(["--help", "--all"], io)).toBe(0);

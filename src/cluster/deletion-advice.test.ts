@@ -7,7 +7,7 @@ it.each([
   [
     true,
     true,
-    /^undo the deletion.*#undo-bad-writes\), or run vedette backup archive, and then vedette restore --to-time /,
+    /^undo the deletion.*undo-writes\.md\), or run vedette backup archive, and then vedette restore --to-time /,
   ],
   [true, false, /^run vedette restore --to-time /],
   [false, true, /^run vedette restore dump /],

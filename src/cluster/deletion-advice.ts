@@ -29,7 +29,7 @@ export function adviseOnDeletion(
   // A restore includes the whole second that it names, and the deletion may have come later in the second of `intactAt`.
   const time = `${new Date(intactAt - 1000).toISOString().slice(0, 19)}Z`;
   const first = pointInTime
-    ? advise`undo the deletion, which also repairs the keys that clients have written since (docs/guides/recovery.md#undo-bad-writes), or run ${vedette`backup archive`}, and then`
+    ? advise`undo the deletion, which also repairs the keys that clients have written since (docs/runbooks/undo-writes.md), or run ${vedette`backup archive`}, and then`
     : "run";
   if (isFlush === true)
     return advise`${first} ${vedette`restore --to-time ${time} --before-flush ${keys}`} to copy the missing keys back; if the archive lacks that time, run ${fromBackup}`;

@@ -25,7 +25,7 @@ export const FLAGS = [
   "--full", // compare all keys instead of a sample
   "--identity <file>", // the age identity that decrypts backups
   "--json", // print the result as JSON on stdout
-  "--keys <pattern>", // select the keys that match this glob-style pattern
+  "--keys <pattern>", // select the keys that match this glob-style pattern; repeatable
   "--list", // list the items instead of acting on them or summarizing them
   "-n, --lines <count>", // the number of most recent entries
   "-o, --out <path>", // where to write the command's files
@@ -68,6 +68,7 @@ export const FLAGS = [
   "--incidents",
   "--inspect",
   "--into <file>",
+  "--into-db <number>",
   "--keep-expired",
   "--lost-writes <id>",
   "--name <name>",
@@ -127,7 +128,7 @@ export const FLAGS = [
 export type Flag = (typeof FLAGS)[number];
 
 /** The flags whose repetitions are collected into an array. */
-export const REPEATABLE_FLAGS = ["--exclude-host <name>"] as const satisfies readonly Flag[];
+export const REPEATABLE_FLAGS = ["--exclude-host <name>", "--keys <pattern>"] as const satisfies readonly Flag[];
 
 /** The flags whose value is a list with commas, to which a repetition adds. Any other flag with a value is allowed once. */
 export const LIST_FLAGS: readonly Flag[] = [

@@ -271,16 +271,16 @@ export interface JsonOutputs {
      */
     "restore --keys": {
       main: ResultOf<typeof restoreKeysOperation>;
-      "The plan has `source`, `warnings`, `pattern`, `master`, `equal`, `lostWrites`, `notRestored` and": Omit<
+      "The plan has `source`, `warnings`, `pattern`, `patterns`, `master`, `equal`, `lostWrites`, `notRestored` and": Omit<
         PlanOf<typeof restoreKeysOperation>,
-        "source" | "warnings" | "pattern" | "master" | "equal" | "lostWrites" | "notRestored"
+        "source" | "warnings" | "pattern" | "patterns" | "master" | "equal" | "lostWrites" | "notRestored"
       >;
     };
     "restore --undo": {
       main: ResultOf<typeof undoWritesOperation>;
-      "The plan lacks `master`, `savedValues`, `stopped` and `durationMs`, and also has": Pick<
+      "The plan lacks `master`, `savedValues`, `stopped`, `remaining`, `halfRepaired`, `repeat` and `durationMs`, and also has": Pick<
         PlanOf<typeof undoWritesOperation>,
-        "writes" | "repeated" | "repeatedKeys" | "unchanged" | "prefixes" | "examples"
+        "writes" | "repeated" | "repeatedKeys" | "prefixes" | "examples" | "bytes" | "usableBytes"
       >;
     };
     "lost-writes": { main: LostWritesJson; "With `--apply`": ResultOf<typeof replayLostWritesOperation> };

@@ -30,8 +30,9 @@ import { sumKeyCounts } from "../backup/backup-manifest.ts";
 import { includeHiddenBackup, type BackupRepository } from "../backup/catalog/backup-catalog.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import type { LostKeys } from "./keys/compare-keys.ts";
-import { parseDatabases } from "./keys/key-options.ts";
+import { parseDatabases, parsePatterns } from "./keys/key-options.ts";
 import { withKeySource } from "./keys/key-source.ts";
+import { assertScriptCommands } from "./keys/replace-keys.ts";
 import { renderKeyRestorePlan, renderKeyRestoreResult } from "./keys/render-key-restore.ts";
 import {
   isKeyRestoreIncomplete,
@@ -86,10 +87,15 @@ export async function runRestoreCommand(
 ): Promise<number> {
   const { io, args, options, passthroughArgs } = invocation;
   const [id] = args;
+  if (args.length > 1)
+    throw new UsageError(`restoring: expected one source, but got ${args.length}`, {
+      next: "put a pattern, or a time with a space, in quotes",
+    });
+  const patterns = parsePatterns(options);
   assertSingleMode(options);
   const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
-  if (options.keys !== undefined)
-    return restoreKeys(invocation, openContext(io, targetOptions), options.keys, readLostKeys);
+  if (patterns !== undefined)
+    return restoreKeys(invocation, openContext(io, targetOptions), patterns, readLostKeys);
   // Check now: taking the lease would suggest --exclude-host, and fetching the backup may take an hour.
   if (options.inspect !== true) await assertAllHostsAvailable(io, targetOptions, "restoring");
   const ctx =
@@ -177,9 +183,9 @@ function assertSingleMode(options: CliOptions): void {
   if (modes.length > 1)
     throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} cannot be combined`);
   const next = "pass a pattern in quotes, such as --keys 'user:*'";
-  if (keys === "") throw new UsageError("restoring: the pattern of --keys is empty", { next });
+  const flushOptions = inspect === true && beforeFlush === true ? {} : { db, "before-flush": beforeFlush };
   const [keyOption] =
-    Object.entries({ overwrite, db, "lost-writes": lostWrites, "before-flush": beforeFlush }).find(
+    Object.entries({ overwrite, "lost-writes": lostWrites, ...flushOptions }).find(
       ([, value]) => value !== undefined,
     ) ?? [];
   if (keys === undefined && keyOption !== undefined)
@@ -188,7 +194,9 @@ function assertSingleMode(options: CliOptions): void {
     throw new UsageError(
       "restoring: --from-cluster cannot be combined with --commit, --rollback or --resume",
     );
-  if (options.command !== undefined) throw new UsageError("restoring: --command requires --undo");
+  const undoOptions = { command: options.command, accept: options.accept, "into-db": options.intoDb };
+  for (const [name, value] of Object.entries(undoOptions))
+    if (value !== undefined) throw new UsageError(`restoring: --${name} requires --undo`);
   if (beforeFlush === true && options.toTime === undefined)
     throw new UsageError("restoring: --before-flush requires --to-time");
 }
@@ -197,14 +205,16 @@ function assertSingleMode(options: CliOptions): void {
 async function restoreKeys(
   invocation: Invocation,
   ctx: Context,
-  pattern: string,
+  patterns: readonly string[],
   readLostKeys: LostKeysReader,
 ): Promise<number> {
   const { io, args, options } = invocation;
   const sourceName = resolveSourceName(args[0], options);
   const action = `restoring keys from ${sourceName}`;
   const onlyDatabases = parseDatabases(options);
+  const overwrite = options.overwrite === true;
   // Check now, because loading the backup may take an hour.
+  if (overwrite) assertScriptCommands(ctx.topology, action);
   if (options.dryRun !== true) await assertHostsAvailable(ctx, action, []);
   requireKeyRestoreMaster(ctx, await observeCluster(ctx), action);
   const { lostWrites: id } = options;
@@ -216,17 +226,13 @@ async function restoreKeys(
       if (total === 0) progressBar.clear();
     };
     const onLoad = () => onProgress("loading", 0, 0);
-    const isSelected = (db: number) =>
-      onlyDatabases?.includes(db) ?? !ctx.topology.backup.cacheDatabases.includes(db);
-    const beforeFlushOf = options.beforeFlush === true ? isSelected : undefined;
-    return withKeySource({ ...request, action, beforeFlushOf }, onLoad, (source) => {
+    return withKeySource({ ...request, action }, onLoad, (source) => {
       printWarnings(io, source.warnings);
-      const overwrite = options.overwrite === true;
       return runOperationInCli(
         invocation,
         ctx,
         restoreKeysOperation,
-        { source, pattern, onlyDatabases, lostWrites, overwrite, action, signal, onProgress },
+        { source, patterns, onlyDatabases, lostWrites, overwrite, action, signal, onProgress },
         {
           plan: renderKeyRestorePlan,
           result: renderKeyRestoreResult,
@@ -297,6 +303,9 @@ async function withSourceRequest(
 ): Promise<number> {
   const { io, ctx, sourceName, options, signal } = restoreArgs;
   const activity = `restoring ${sourceName}`;
+  const databases = parseDatabases(options);
+  const isSelected = (db: number) =>
+    databases?.includes(db) ?? !ctx.topology.backup.cacheDatabases.includes(db);
   // Backups belong to the source cluster, even when `--into` restores them into another one.
   const { ctx: sourceCtx, store, owner } = await openSourceBackups(io, options);
   const isReadOnly = options.inspect === true || options.dryRun === true;
@@ -330,6 +339,7 @@ async function withSourceRequest(
       keepExpired,
       force: options.force === true,
       acceptsIncomplete: options.inspect === true || options.keys !== undefined,
+      beforeFlushOf: options.beforeFlush === true ? isSelected : undefined,
       sourceCtx,
       cwd: process.cwd(),
     };

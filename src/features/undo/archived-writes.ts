@@ -5,6 +5,7 @@ import {
   type RedisCommandInfo,
   type RedisCommandTable,
 } from "../../redis/command-table.ts";
+import { REPAIR_MARKER } from "../restore/keys/replace-keys.ts";
 
 /** A command in the archive that changes keys, or that the cluster's server does not know. */
 export interface ArchivedWrite {
@@ -16,6 +17,8 @@ export interface ArchivedWrite {
   /** The second of the write (Unix ms), or -1 before the first timestamp that was scanned. */
   time: number;
   command: ScannedAofCommand;
+  /** The value of `REPAIR_MARKER` if a key restore or an undo has made the write, and otherwise null. */
+  marker: string | null;
 }
 
 export interface KeyRef {
@@ -30,6 +33,8 @@ export interface WriteKeys {
   read: KeyRef[] | null;
 }
 
+const MARKER_NAME = Buffer.from(REPAIR_MARKER);
+
 /** The commands in an AOF that change no key. */
 const IGNORED_COMMANDS = /^(?:select|ping|s?publish|(?:script|function)\|\w+)$/;
 
@@ -42,6 +47,7 @@ export function createWriteScanner(
   onWrites: (writes: ArchivedWrite[]) => void,
 ): AofScanner {
   let transaction: ArchivedWrite[] | null = null;
+  let marker: string | null = null;
   return new AofScanner({
     maxArgBytes: Infinity,
     onCommand: (command) => {
@@ -50,10 +56,13 @@ export function createWriteScanner(
       if (name === "multi" || name === "exec") {
         if (name === "exec" && transaction !== null && transaction.length > 0) onWrites(transaction);
         transaction = name === "multi" ? [] : null;
+        marker = null;
+      } else if (transaction !== null && command.argv[1]?.equals(MARKER_NAME) === true) {
+        if (name === "set") marker = String(command.argv[2]);
       } else if (!IGNORED_COMMANDS.test(name)) {
         // A timestamp can fall within a transaction, which has only one time.
         const time = transaction?.[0]?.time ?? (command.time === null ? -1 : command.time * 1000);
-        const write = { name, info, db: command.db ?? 0, time, command };
+        const write = { name, info, db: command.db ?? 0, time, command, marker };
         if (transaction === null) onWrites([write]);
         else transaction.push(write);
       }
@@ -94,19 +103,8 @@ export function getWriteKeys({ name, info, db, command: { argv } }: ArchivedWrit
     : { written: toRefs(keys), read: [] };
 }
 
-/** Returns true for a write that a key restore or an undo may have made. An undo names a key twice to mark its deletion. */
-export function isRepair({ name, command: { argv } }: ArchivedWrite): boolean {
-  const [, key, repeated] = argv;
-  return (
-    name === "restore" ||
-    (name === "unlink" && argv.length === 3 && repeated !== undefined && key?.equals(repeated) === true)
-  );
-}
+/** Returns the first word of a command's original name. The temporary server renames no command. */
+export const getCommandWord = (name: string): string => name.split("|")[0] ?? "";
 
-/** Returns true if a write sets or deletes each of its keys, whatever they held before. */
-export function replacesWholeKeys({ name, command: { argv } }: ArchivedWrite): boolean {
-  const hasOnlyOptions = (first: number, options: RegExp): boolean =>
-    argv.slice(first).every((arg) => options.test(String(arg)));
-  if (name === "set") return hasOnlyOptions(3, /^(?:pxat|\d+)$/i);
-  return name === "del" || name === "unlink" || name === "mset";
-}
+/** Returns a string that identifies a key. */
+export const getKeyId = ({ db, name }: KeyRef): string => `${db}:${name.toString("latin1")}`;

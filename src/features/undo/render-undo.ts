@@ -1,36 +1,37 @@
 import prettyMs from "pretty-ms";
 import { formatAdvice } from "../../base/program-name.ts";
-import { vedette } from "../../base/remedy.ts";
 import { formatBytes, pluralize } from "../../base/units.ts";
 import { shortenName } from "../../base/untrusted-names.ts";
 import type { Colors } from "../../terminal/colors.ts";
-import { MAX_KEY_BYTES } from "../restore/keys/key-batches.ts";
 import { renderPrefixCounts } from "../restore/keys/key-prefixes.ts";
 import { renderSavedValues, STOP_ADVICE } from "../restore/keys/render-key-restore.ts";
-import type { KeyChanges } from "./replace-keys.ts";
-import type { SkippedKeys, SkipReason } from "./tracked-keys.ts";
+import { SKIP_REASONS } from "./skip-reasons.ts";
+import { countChanges, type SkippedKey } from "./undo-tally.ts";
 import { isUndoIncomplete, type UndoPlan, type UndoResult } from "./undo-writes.ts";
 
 const MAX_LISTED_GROUPS = 15;
 const MAX_LISTED_KEYS = 10;
 
-const SKIP_REASONS: Record<SkipReason, string> = {
-  partial: "a transaction or command is only partly selected; widen --keys, --db or --command",
-  conflict: "a later command fails on the earlier value, or depends on the damaged one",
-  ttl: "the earlier TTL has passed, or a hash with field TTLs has later writes",
-  expired: "a TTL from the selected writes has ended; extend the period to include that deletion",
-  copied: "a later command moved or copied data between keys",
-  restored:
-    "a key restore or another undo has set another value since; add --overwrite to disregard that repair",
-  changing: "clients keep writing; repeat the command while they pause",
-  uncomparable: "Vedette cannot check that such a value, as of a vector set or a module, is still unchanged",
-  large: `the value exceeds ${formatBytes(MAX_KEY_BYTES)}, or the master has too little free memory to send it`,
-  rejected: "the master cannot load the earlier value",
+const ARCHIVE_LIMIT =
+  "The archive has no reads and no commands that changed nothing, so an undo cannot correct what clients computed from the damaged data, and a key whose deletion found it missing, like the session of a user who has logged out, comes back.";
+
+/** The words for each count of keys, in the preview and in the result. */
+const PLAN_WORDS = {
+  created: "will come back",
+  replaced: "will get another value or TTL",
+  deleted: "will be deleted",
+  skipped: "will be left alone",
+};
+const RESULT_WORDS: typeof PLAN_WORDS = {
+  created: "came back",
+  replaced: "got another value or TTL",
+  deleted: "deleted",
+  skipped: "left alone",
 };
 
 /** Renders the selected writes, what happens to their keys, examples of the values, and what an undo cannot repair. */
 export function renderUndoPlan(plan: UndoPlan, colors: Colors): string {
-  const { from, until, pattern, writes, prefixes, examples, unchanged } = plan;
+  const { periods, patterns, writes, prefixes, examples, bytes, usableBytes, intoDb } = plan;
   const total = writes.reduce((sum, group) => sum + group.writes, 0);
   const width = String(writes[0]?.writes).length;
   const groups = writes
@@ -38,8 +39,9 @@ export function renderUndoPlan(plan: UndoPlan, colors: Colors): string {
     .map(({ writes: count, db, command, prefix }) =>
       `  ${String(count).padStart(width)} ${command}${command === "FLUSHALL" ? "" : ` db${db}`} ${prefix ?? ""}`.trimEnd(),
     );
+  const times = periods.map(({ from, until }) => `from ${from} to ${until}`).join(" and ");
   return [
-    `${colors.bold(pluralize(total, "write"))} from ${from} to ${until} ${total === 1 ? "matches" : "match"} ${pattern}:`,
+    `${colors.bold(pluralize(total, "write"))} ${times} ${total === 1 ? "matches" : "match"} ${patterns.join(" or ")}:`,
     ...groups,
     ...(writes.length > groups.length ? ["  ..."] : []),
     ...(plan.repeated === 0
@@ -48,15 +50,19 @@ export function renderUndoPlan(plan: UndoPlan, colors: Colors): string {
           colors.yellow(
             `${pluralize(plan.repeated, "key")} with several selected writes, of which one may be legitimate:`,
           ),
-          ...plan.repeatedKeys.map(({ db, key }) => `  db${db} ${shortenName(key)}`),
-          ...(plan.repeated > plan.repeatedKeys.length ? ["  ..."] : []),
+          ...renderKeys(plan.repeatedKeys, plan.repeated, "  "),
         ]),
-    "Without the selected writes, but with all other writes:",
-    ...renderCounts([
-      ...listChanges(plan, ["will come back", "will get another value or TTL", "will be deleted"]),
-      [unchanged, "will stay, because later writes have replaced them or the result is the same"],
-    ]),
-    ...renderSkippedKeys(plan, "will be left alone", colors),
+    intoDb === null
+      ? `They have affected ${pluralize(plan.affected, "key")}. Without them, but with all other writes:`
+      : `They have affected ${pluralize(plan.affected, "key")}. Database ${intoDb} gets the values from just before, and no other one changes:`,
+    ...renderCounts(plan, PLAN_WORDS, colors),
+    ...(usableBytes === null || bytes <= usableBytes
+      ? []
+      : [
+          colors.yellow(
+            `Not everything will fit: the keys need ${formatBytes(bytes)} more memory, and the master has room for ${formatBytes(usableBytes)}. The undo will stop before maxmemory, so raise that first.`,
+          ),
+        ]),
     ...(prefixes.length === 0
       ? []
       : [
@@ -68,75 +74,71 @@ export function renderUndoPlan(plan: UndoPlan, colors: Colors): string {
             `    now:       ${now ?? "(missing)"}`,
             `    afterward: ${afterward ?? "(missing)"}`,
           ]),
-          colors.yellow(
-            "This also undoes the legitimate writes that match. What the application has computed from the damaged data is not repaired.",
-          ),
-          colors.yellow(
-            "Deleting a key that was already missing left no trace, so such a key, like the session of a user who has logged out, comes back.",
-          ),
-          "The replaced values are saved first. The cluster keeps running.",
+          "This also undoes the legitimate writes that match. The replaced values are saved first, and the cluster keeps running.",
         ]),
+    ...(intoDb === null ? [colors.yellow(ARCHIVE_LIMIT)] : []),
     "",
   ].join("\n");
 }
 
-/** Renders what an undo has changed, the keys that it has left alone, and how to take it back. */
+/** Renders what an undo has done to each key, the ways forward, and how to take it back. */
 export function renderUndoResult(result: UndoResult, colors: Colors): string {
-  const { from, until, master, created, replaced, deleted, savedValues, stopped, durationMs } = result;
-  const headline = `changed ${pluralize(created + replaced + deleted, "key")} on ${master} in ${prettyMs(durationMs)}`;
-  const selection = [
-    "--keys",
-    result.pattern,
-    ...(result.databases === null ? [] : ["--db", result.databases.join(",")]),
-    ...(result.commands === null ? [] : ["--command", result.commands.join(",")]),
-    ...(result.overwrite ? ["--overwrite"] : []),
-  ];
+  const { master, affected, intoDb, savedValues, stopped, remaining, halfRepaired, durationMs } = result;
+  const target = intoDb === null ? master : `${master}, in database ${intoDb},`;
+  const headline = `changed ${countChanges(result)} of ${pluralize(affected, "affected key")} on ${target} in ${prettyMs(durationMs)}`;
   return [
     isUndoIncomplete(result) ? colors.red(`incomplete: ${headline}`) : colors.green(headline),
-    ...renderCounts(listChanges(result, ["came back", "got another value or TTL", "deleted"])),
-    ...renderSkippedKeys(result, "left alone", colors),
+    ...renderCounts(result, RESULT_WORDS, colors),
+    ...(remaining === 0 ? [] : [`  ${pluralize(remaining, "key")} not handled yet`]),
+    ...(halfRepaired.length === 0
+      ? []
+      : [
+          colors.red("these keys are not repaired, although other keys of the same transactions are:"),
+          ...renderKeys(halfRepaired, halfRepaired.length, "  "),
+        ]),
     ...renderSavedValues(savedValues),
     ...(stopped === null
       ? []
       : [
           colors.red(`stopped: ${stopped.message}`),
-          `to change the remaining keys, ${formatAdvice(STOP_ADVICE[stopped.cause])}`,
+          `to change the remaining keys, ${formatAdvice(STOP_ADVICE[stopped.cause])}: ${result.repeat}`,
+          ...(intoDb === null ? [] : ["it needs another empty database in --into-db"]),
         ]),
-    // A period such as `10m..5m` would select other writes the next time.
-    ...(stopped !== null || result.skippedByReason.changing !== undefined
-      ? [
-          `to repeat this undo, run ${formatAdvice(vedette`restore --undo ${`${from}..${until}`} ${selection}`)}`,
-        ]
-      : []),
     "",
   ].join("\n");
 }
 
-function listChanges(
-  { created, replaced, deleted }: KeyChanges,
-  texts: readonly [string, string, string],
-): [number, string][] {
+function renderCounts(report: UndoPlan | UndoResult, words: typeof PLAN_WORDS, colors: Colors): string[] {
+  const { skippedByReason, skippedKeys, advice } = report;
+  const line = (count: number, text: string): string[] =>
+    count === 0 ? [] : [`  ${pluralize(count, "key")} ${text}`];
   return [
-    [created, texts[0]],
-    [replaced, texts[1]],
-    [deleted, texts[2]],
+    ...line(report.created, words.created),
+    ...line(report.replaced, words.replaced),
+    ...line(report.deleted, words.deleted),
+    ...line(report.unchanged, report.intoDb === null ? "already right" : "without an earlier value"),
+    ...line(report.replacedByClients, "replaced by clients since, and kept:"),
+    ...renderPrefixCounts(report.replacedByClientsPrefixes, "    "),
+    ...advice.flatMap(({ reason, steps }) => {
+      const count = skippedByReason[reason] ?? 0;
+      const keys = skippedKeys.filter((key) => key.reason === reason);
+      return [
+        ...line(count, `${words.skipped} (${reason}), because ${SKIP_REASONS[reason]}:`).map(colors.yellow),
+        ...renderKeys(keys, count, "    "),
+        ...steps.map((step) => `    - ${step}`),
+      ];
+    }),
   ];
 }
 
-function renderCounts(counts: readonly [count: number, text: string][]): string[] {
-  return counts.filter(([count]) => count > 0).map(([count, text]) => `  ${pluralize(count, "key")} ${text}`);
-}
-
-function renderSkippedKeys(
-  { skippedByReason, skippedKeys }: SkippedKeys,
-  verb: string,
-  colors: Colors,
-): string[] {
-  return [...Map.groupBy(skippedKeys, ({ reason }) => reason)].flatMap(([reason, keys]) => [
-    colors.yellow(
-      `  ${pluralize(skippedByReason[reason] ?? 0, "key")} ${verb}, because ${SKIP_REASONS[reason]}:`,
-    ),
-    ...keys.slice(0, MAX_LISTED_KEYS).map(({ db, key }) => `    db${db} ${shortenName(key)}`),
-    ...(keys.length > MAX_LISTED_KEYS ? ["    ... (--json lists more)"] : []),
-  ]);
+function renderKeys(keys: readonly Omit<SkippedKey, "reason">[], count: number, indent: string): string[] {
+  return [
+    ...keys.slice(0, MAX_LISTED_KEYS).map(({ db, key, write, detail }) => {
+      const causes = [write && `${write.command} at ${write.time}`, detail].filter(Boolean);
+      return `${indent}db${db} ${shortenName(key)}${causes.length === 0 ? "" : ` (${causes.join("; ")})`}`;
+    }),
+    ...(count > MAX_LISTED_KEYS
+      ? [`${indent}...${keys.length > MAX_LISTED_KEYS ? " (--json lists more)" : ""}`]
+      : []),
+  ];
 }

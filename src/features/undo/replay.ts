@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import type { Release } from "../../cluster/version-compatibility.ts";
@@ -18,54 +17,55 @@ import { DataLoadRejectedError, withScratchServer } from "../backup/verification
 import { sendBatch, sendBatchOrThrow } from "../restore/keys/key-batches.ts";
 import { checkRdbIntegrity } from "../restore/prepare-restore-source.ts";
 import { ArchiveFollower, type ArchiveRequest } from "./archive-follower.ts";
-import { createWriteScanner, type ArchivedWrite } from "./archived-writes.ts";
+import { createWriteScanner, getCommandWord, type ArchivedWrite } from "./archived-writes.ts";
+import { EarlierUndos } from "./earlier-undos.ts";
 import { ReplayPlanner, type ReplaySink, type ScriptCall } from "./replay-planner.ts";
-import { createReplayLayout, renderReplayScript, type ReplayLayout } from "./replay-script.ts";
+import { renderReplayScript, REPLAY_FUNCTION } from "./script/replay-script.ts";
+import type { Acceptance } from "./skip-reasons.ts";
 
 export interface ReplayRequest extends ArchiveRequest {
   table: RedisCommandTable;
   /** A private directory for the temporary server. */
   dir: string;
-  /** True to change keys although a key restore or another undo has replaced them since. */
-  overwrite: boolean;
+  accepted: readonly Acceptance[];
+  /** The database that gets the values from before the selected writes, or null to repair the keys in place. */
+  intoDb: number | null;
   onPhase: (phase: "reading" | "loading") => void;
 }
 
 /** What the replay needs besides the commands that read and write data. Its AOF is checked to contain no others. */
-const REPLAY_COMMANDS = ["EVAL", "EVALSHA", "SCRIPT", "CONFIG", "COMMAND", "MEMORY"];
+const REPLAY_COMMANDS = ["EVAL", "FCALL", "CONFIG", "COMMAND", "MEMORY"];
 /** The default of Redis. The archive can be older than a lower setting. */
 const MIN_DATABASE_COUNT = 16;
 
 /** The archive in a temporary server, replayed both with and without the selected writes. */
 export class Replay {
-  readonly layout: ReplayLayout;
+  /** The temporary server's database for the values that it compares. Each of the cluster's has a second one before it. */
+  readonly workDb: number;
   readonly planner: ReplayPlanner;
   private readonly script: string;
-  private readonly scriptSha: string;
   private readonly scanner: AofScanner;
   private sink: ReplaySink = { call: () => {}, run: () => {} };
 
   constructor(
     private readonly request: ReplayRequest,
-    private readonly follower: ArchiveFollower,
+    readonly follower: ArchiveFollower,
+    earlierUndos: EarlierUndos,
   ) {
-    const { ctx, filter, action, table } = request;
-    this.layout = createReplayLayout(
-      Math.max(MIN_DATABASE_COUNT, getDatabaseCount(ctx.topology.redis.nodes[0])),
-    );
-    this.script = renderReplayScript(this.layout);
-    this.scriptSha = createHash("sha1").update(this.script).digest("hex");
-    this.planner = new ReplayPlanner(filter, this.layout.databaseCount, {
-      action,
-      next: follower.alternative,
-    });
+    const { ctx, filter, action, table, accepted, intoDb } = request;
+    const databaseCount = Math.max(MIN_DATABASE_COUNT, getDatabaseCount(ctx.topology.redis.nodes[0]));
+    const isCopy = intoDb !== null;
+    this.workDb = 2 * databaseCount;
+    this.script = renderReplayScript({ databaseCount, accepted, isCopy });
+    const refusal = { action, next: follower.alternative };
+    this.planner = new ReplayPlanner({ filter, earlierUndos, databaseCount, isCopy, refusal });
     this.scanner = createWriteScanner(table, (writes) => this.planner.plan(writes, this.sink));
   }
 
   /** Yields the AOF that the server loads after the base file. */
   async *encodeAof(): AsyncGenerator<Buffer> {
-    const encoder = new AofEncoder(this.scriptSha);
-    yield encodeRespCommand(["SCRIPT", "LOAD", this.script]);
+    const encoder = new AofEncoder();
+    yield encodeRespCommand(["FUNCTION", "LOAD", "REPLACE", this.script]);
     for await (const _ of this.scanNewCommands(encoder)) yield encoder.take();
   }
 
@@ -75,7 +75,7 @@ export class Replay {
     const commands: RedisCommand[] = [];
     let selectedDb: number | null = null;
     const sink: ReplaySink = {
-      call: (call) => commands.push(this.toCommand(call)),
+      call: (call) => commands.push(toCommand(call)),
       run: ({ name, db, command: { argv } }, isTracked) => {
         if (!isTracked) return;
         if (db !== selectedDb) commands.push(["SELECT", (selectedDb = db)]);
@@ -86,19 +86,20 @@ export class Replay {
       const sent = commands.splice(0);
       // A write can fail, because the other keys are outdated. Its key then differs from the master's, and is left alone.
       const replies = await sendBatch(scratch, sent);
-      const error = replies.find((reply, index) => reply instanceof Error && sent[index]?.[0] === "EVALSHA");
+      const error = replies.find((reply, index) => reply instanceof Error && sent[index]?.[0] === "FCALL");
       if (error !== undefined) throw error;
     }
   }
 
-  /** Runs an operation of the replay script. */
-  async call<Reply>(scratch: RedisConnection, call: ScriptCall): Promise<Reply> {
-    const [reply] = await sendBatchOrThrow(scratch, [this.toCommand(call)]);
+  /** Runs an operation of the replay script that belongs to no write. */
+  async call<Reply>(
+    scratch: RedisConnection,
+    operation: string,
+    args: readonly number[] = [],
+  ): Promise<Reply> {
+    const call: ScriptCall = [operation, this.request.ctx.clock.now(), "", ...args];
+    const [reply] = await sendBatchOrThrow(scratch, [toCommand(call)]);
     return reply as Reply;
-  }
-
-  private toCommand(call: ScriptCall): RedisCommand {
-    return ["EVALSHA", this.scriptSha, 0, ...call];
   }
 
   /** Plans the unread commands into a sink. Yields after each chunk. */
@@ -118,19 +119,16 @@ export class Replay {
   }
 }
 
-/** The temporary server renames no command, so it needs the original name. */
-const getCommandWord = (name: string): string => name.split("|")[0] ?? "";
+const toCommand = (call: ScriptCall): RedisCommand => ["FCALL", REPLAY_FUNCTION, 0, ...call];
 
 /** Encodes the steps of a replay in the format of an AOF. */
 class AofEncoder implements ReplaySink {
   private readonly parts: Buffer[] = [];
   private db = 0;
 
-  constructor(private readonly scriptSha: string) {}
-
   call(call: ScriptCall): void {
     const args = call.map((arg) => (typeof arg === "number" ? String(arg) : arg));
-    this.parts.push(encodeRespCommand(["EVALSHA", this.scriptSha, "0", ...args]));
+    this.parts.push(encodeRespCommand(["FCALL", REPLAY_FUNCTION, "0", ...args]));
   }
 
   run({ name, db, command: { argv, chunk, chunkOffset, start, end } }: ArchivedWrite): void {
@@ -149,7 +147,7 @@ class AofEncoder implements ReplaySink {
 }
 
 /** A replay whose server has loaded the archive. */
-export interface LoadedReplay extends Pick<ReplayRequest, "overwrite"> {
+export interface LoadedReplay extends Pick<ReplayRequest, "filter" | "accepted" | "intoDb"> {
   replay: Replay;
   scratch: RedisConnection;
   release: Release;
@@ -165,25 +163,25 @@ export async function withReplay<T>(
   use: (loaded: LoadedReplay) => Promise<T>,
 ): Promise<T> {
   const { ctx, dir, action, signal, filter } = request;
-  const follower = await ArchiveFollower.open(request);
-  const { firstChain } = follower;
-  const replay = new Replay(request, follower);
   const aof = await createAofDirectory(dir);
-  request.onPhase("reading");
-  await assertLocalFreeSpace(dir, firstChain.base.plainBytes + follower.commandBytes, action);
-  await writeStreamToFile(replay.encodeAof(), aof.increment);
+  const replay = await writeReplayAof(request, aof.increment, new EarlierUndos());
+  const { follower } = replay;
   if (replay.planner.selectedWrites.list().length === 0)
     throw createRefusalError(
       `${action}: no write in that period matches`,
       advise`run ${vedette`backup writes --since ${formatArchiveTime(filter.from)} --until ${formatArchiveTime(filter.until)}`} to see its commands and key prefixes`,
     );
-  await fetchStoredFile(request, firstChain.base, { path: aof.base, start: 0, next: follower.alternative });
+  await fetchStoredFile(request, follower.firstChain.base, {
+    path: aof.base,
+    start: 0,
+    next: follower.alternative,
+  });
   // The server would run any commands after the base file's data.
   await checkRdbIntegrity(request, aof.base);
   request.onPhase("loading");
   const options = {
     rdb: join(dir, "dump.rdb"),
-    databases: replay.layout.workDb + 1,
+    databases: replay.workDb + 1,
     appendOnly: { ...aof.names, commands: REPLAY_COMMANDS },
     action: `${action}: replaying the archive in a temporary server`,
     signal,
@@ -197,6 +195,22 @@ export async function withReplay<T>(
         { next: follower.alternative },
       );
     await scratch.call("CONFIG", "SET", "replica-read-only", "no", "appendonly", "no");
-    return use({ replay, scratch, release: getServerInfo(info), overwrite: request.overwrite });
+    return use({ ...request, replay, scratch, release: getServerInfo(info) });
   });
+}
+
+/** Writes the replay's AOF. Starts again if an earlier undo turns out to have repaired an affected key, whose writes must stay undone. */
+async function writeReplayAof(
+  request: ReplayRequest,
+  path: string,
+  earlierUndos: EarlierUndos,
+): Promise<Replay> {
+  const { dir, action, filter } = request;
+  const from = Math.min(filter.from, earlierUndos.from);
+  const follower = await ArchiveFollower.open({ ...request, filter: { ...filter, from } });
+  const replay = new Replay(request, follower, earlierUndos);
+  request.onPhase("reading");
+  await assertLocalFreeSpace(dir, follower.firstChain.base.plainBytes + follower.commandBytes, action);
+  await writeStreamToFile(replay.encodeAof(), path);
+  return earlierUndos.includeFound() ? writeReplayAof(request, path, earlierUndos) : replay;
 }

@@ -1,27 +1,33 @@
 import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { fetchCommandTable } from "../../engine/node-command-table.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
+import { queryInfo } from "../../redis/connection.ts";
 import { withUnlockedTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal } from "../../terminal/io.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import { ProgressBar } from "../../terminal/progress-bar.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
-import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { openBackupContext } from "../backup/open-backups.ts";
+import { parseKeyCounts } from "../backup/rdb-snapshot.ts";
+import { getDatabaseCount } from "../backup/verification/load-settings.ts";
+import { assertScriptCommands } from "../restore/keys/replace-keys.ts";
 import { requireKeyRestoreMaster } from "../restore/keys/restore-keys.ts";
 import { RestoreLock } from "../restore/restore-lock.ts";
-import { assertScriptCommands } from "./replace-keys.ts";
 import { renderUndoPlan, renderUndoResult } from "./render-undo.ts";
 import { withReplay } from "./replay.ts";
+import { parseAcceptances } from "./skip-reasons.ts";
 import { isUndoIncomplete, undoWritesOperation } from "./undo-writes.ts";
 import {
   assertKnownCommands,
   createFutureError,
   formatKeyRestore,
+  formatPeriod,
   parseWriteFilter,
   type WriteFilter,
 } from "./write-filter.ts";
@@ -44,18 +50,25 @@ const OTHER_OPTIONS = {
   "--to-time": "toTime",
 } as const satisfies Record<string, keyof CliOptions>;
 
-/** Implements `vedette restore --undo FROM..TO`. Returns 1 if an affected key remains unchanged. */
+/** Implements `vedette restore --undo FROM..TO...`. Returns 1 if an affected key remains unchanged. */
 export async function runUndoCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
-  const { overwrite = false, dryRun: isDryRun = false } = options;
-  const filter = parseUndoOptions(args[0], options, Date.now());
-  const action = `undoing the writes of ${formatArchiveTime(filter.from)}..${formatArchiveTime(filter.until)}`;
+  const { dryRun: isDryRun = false } = options;
+  const filter = parseUndoOptions(args, options, Date.now());
+  const [accepted, intoDb] = [parseAcceptances(options), parseIntoDb(options, filter)];
+  const action = `undoing the writes of ${filter.periods.map(formatPeriod).join(" and ")}`;
   const { ctx, store, owner } = await openBackupContext(io, options);
   if (!ctx.topology.backup.pointInTime) throw createNoArchiveError(action, filter);
   const identities = readAgeIdentities(ctx.topology, options.identity ?? null);
   // Check now, because the replay may take an hour.
   if (!isDryRun) await assertHostsAvailable(ctx, action, []);
-  requireKeyRestoreMaster(ctx, await observeCluster(ctx), action);
+  const master = requireKeyRestoreMaster(ctx, await observeCluster(ctx), action);
+  const emptyDatabases = await listEmptyDatabases(ctx, master);
+  if (intoDb !== null && !emptyDatabases.includes(intoDb))
+    throw createRefusalError(
+      `${action}: --into-db needs an empty database, so that no job is copied twice, and ${intoDb} has keys or does not exist`,
+      `pass one of the empty databases: ${emptyDatabases.join(", ") || "there is none"}`,
+    );
   assertScriptCommands(ctx.topology, action);
   const table = await fetchCommandTable(ctx, action);
   assertKnownCommands(filter, table);
@@ -88,7 +101,8 @@ export async function runUndoCommand(invocation: Invocation): Promise<number> {
           dir,
           action,
           signal,
-          overwrite,
+          accepted,
+          intoDb,
           isDryRun,
           onPhase: showProgress,
         },
@@ -97,7 +111,7 @@ export async function runUndoCommand(invocation: Invocation): Promise<number> {
             invocation,
             ctx,
             undoWritesOperation,
-            { loaded, filter, action, signal, onProgress },
+            { loaded, emptyDatabases, action, signal, onProgress },
             presenter,
           ),
       ),
@@ -115,21 +129,43 @@ function createNoArchiveError(action: string, filter: WriteFilter): Error {
   );
 }
 
-/** @throws {UsageError} unless the arguments are a past period and a key pattern, without options of another mode */
-function parseUndoOptions(period: string | undefined, options: CliOptions, now: number): WriteFilter {
+async function listEmptyDatabases(ctx: Context, master: NodeId): Promise<number[]> {
+  const { keys } = parseKeyCounts(
+    await withNodeConnection(ctx, master, (redis) => queryInfo(redis, "keyspace")),
+  );
+  const count = getDatabaseCount(ctx.topology.redis.nodes[0]);
+  return Array.from({ length: count }, (_, db) => db).filter((db) => keys[`db${db}`] === undefined);
+}
+
+/** @throws {UsageError} unless the arguments are past periods and a key pattern, without options of another mode */
+function parseUndoOptions(args: readonly string[], options: CliOptions, now: number): WriteFilter {
   const other = Object.entries(OTHER_OPTIONS).find(([, name]) => options[name] !== undefined);
   if (other !== undefined) throw new UsageError(`undoing writes: --undo and ${other[0]} cannot be combined`);
-  const [from, until, ...rest] = period?.split("..") ?? [];
-  if (!from || !until || rest.length > 0)
+  const periods = (args.length === 0 ? [""] : args).map((period): [string, string] => {
+    const [from, until, ...rest] = period.split("..");
+    if (from && until && rest.length === 0) return [from, until];
     throw new UsageError(
-      "undoing writes: --undo needs a period with a start and an end, such as 2026-01-31T12:00:03Z..2026-01-31T12:03:00Z or 10m..7m",
-      { next: advise`run ${vedette`backup writes`} to find it` },
+      `undoing writes: --undo needs a period with a start and an end, such as 2026-01-31T12:00:03Z..2026-01-31T12:03:00Z or 10m..7m${period && `, and ${JSON.stringify(period)} is none`}`,
+      { next: advise`run ${vedette`backup writes`} to find it, and put each pattern in quotes` },
     );
+  });
   if (options.keys === undefined)
     throw new UsageError("undoing writes: --undo requires --keys", {
       next: "pass a pattern in quotes, such as --keys 'cart:*'",
     });
-  const filter = parseWriteFilter([from, until], options, now);
+  const filter = parseWriteFilter(periods, options, now);
   if (filter.until > now) throw createFutureError(filter.until, now);
   return filter;
+}
+
+function parseIntoDb({ intoDb }: CliOptions, { databases }: WriteFilter): number | null {
+  if (intoDb === undefined) return null;
+  if (/^\d+$/.test(intoDb) && databases?.length === 1 && databases[0] !== Number(intoDb))
+    return Number(intoDb);
+  throw new UsageError(
+    "undoing writes: --into-db needs the number of a database, and another single one in --db",
+    {
+      next: "use values such as --db 0 --into-db 15",
+    },
+  );
 }

@@ -41,7 +41,7 @@ export async function runBackupWritesCommand({ io, options }: Invocation): Promi
   if (withValues && !isListing) throw new UsageError(`${ACTION}: --values requires --list`);
   if (until !== undefined && since === undefined) throw new UsageError(`${ACTION}: --until requires --since`);
   const requested = parseWriteFilter(
-    [since ?? DEFAULT_PERIOD[0], until ?? DEFAULT_PERIOD[1]],
+    [[since ?? DEFAULT_PERIOD[0], until ?? DEFAULT_PERIOD[1]]],
     options,
     Date.now(),
   );
@@ -113,7 +113,7 @@ async function* scanWrites(
   onWrite: (write: ArchivedWrite, keys: readonly KeyRef[]) => void,
 ): AsyncGenerator<void> {
   for (const { chain, ...period } of parts) {
-    const partFilter = { ...filter, ...period };
+    const partFilter = { ...filter, periods: [period] };
     const { segments, db } = selectPeriodSegments(
       await listChainSegments(request.store, chain, ACTION),
       period,

@@ -107,7 +107,7 @@ async function restoreWithHooks(
       async (source) => {
         const onProgress = (phase: string, done: number) =>
           phase === "copying" && done > 0 ? hooks.onBatch?.() : undefined;
-        const request = { source, pattern: "*", overwrite, action: "restoring", signal, onProgress };
+        const request = { source, patterns: ["*"], overwrite, action: "restoring", signal, onProgress };
         const { plan } = await restoreKeysOperation.propose(ctx, request, true);
         await hooks.afterPlan?.();
         return { plan, result: await restoreKeysOperation.run(ctx, request, plan, signal) };
@@ -384,6 +384,47 @@ it("keeps a key that a client creates after the plan, even with --overwrite", as
   expect(await redis.call("MGET", "recreated", "changed", "unchanged")).toEqual(["client", "old", "client"]);
 });
 
+it("saves or keeps every write that a client makes during --overwrite", async () => {
+  const keys = Array.from({ length: 300 }, (_, i) => `set:${i}`);
+  await redis.callPipelined(keys.map((key) => ["SADD", key, "old"]));
+  const id = await backUp();
+  await redis.callPipelined(keys.map((key) => ["SADD", key, "bad"]));
+  let [written, isWriting] = [0, true];
+  const writer = (async () => {
+    // oxlint-disable-next-line no-unmodified-loop-condition
+    for (; isWriting; written++) await redis.call("SADD", keys[written % keys.length] ?? "", written);
+  })();
+  const result = await restoreKeys(id, "--keys", "set:*", "--overwrite").finally(() => (isWriting = false));
+  await writer;
+  const { overwritten, savedValues } = result as Partial<KeyRestoreResult>;
+  expect(overwritten).toBeGreaterThan(0);
+  const live = (await redis.call("SUNION", ...keys)) as string[];
+  const saved = runVedetteSync(
+    getCluster().dir,
+    "restore",
+    savedValues?.id ?? "",
+    "--inspect",
+    "--",
+    "SUNION",
+    ...keys,
+  );
+  const kept = new Set([...live, ...saved.out.split("\n")]);
+  expect(Array.from({ length: written }, (_, i) => String(i)).filter((member) => !kept.has(member))).toEqual(
+    [],
+  );
+});
+
+it("copies the keys of every pattern once", async () => {
+  await redis.call("MSET", "cart:1", 1, "order:1", 1, "order:2", 1, "other", 1);
+  const id = await backUp();
+  await redis.call("FLUSHALL");
+  expect(await restoreKeys(id, "--keys", "cart:*", "--keys", "order:*", "--keys", "*:1")).toMatchObject({
+    code: 0,
+    created: 3,
+  });
+  expect(await redis.call("DBSIZE")).toBe(3);
+});
+
 it("copies a large key, and names a key that exceeds the size limit", async () => {
   await configure({ maxmemory: 0 });
   await redis.call("EVAL", "for i = 1, 200000 do redis.call('HSET', 'large', i, i) end", 0);
@@ -439,7 +480,9 @@ it("reports a failover that replaces the running master during the copy, and com
 
 it.each([
   [["--overwrite"], "--overwrite requires --keys"],
-  [["--keys", ""], "the pattern of --keys is empty"],
+  [["--keys", "*", "--accept", "ttl"], "--accept requires --undo"],
+  [["--keys", "cart:1", "cart:2"], "expected one source, but got 2"],
+  [["--keys", ""], "the pattern is empty"],
   [["--keys", "*", "--rollback"], "--keys and --rollback cannot be combined"],
   [["--keys", "*", "--node", "redis-master"], "--keys and --node cannot be combined"],
 ])("refuses %j instead of replacing all data", async (args, message) => {

@@ -7,6 +7,7 @@ import { runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster } from "../../support/live-cluster.ts";
 import { waitForNextSecond } from "../../support/next-second.ts";
 import { KEY_NAMES, RandomWrites, type RandomWrite } from "../../support/random-writes.ts";
+import { readKey } from "../../support/read-key.ts";
 import { StandaloneServer } from "../../support/standalone-server.ts";
 import { runInOwnSeconds } from "../../support/undo-period.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
@@ -29,38 +30,6 @@ for _, command in ipairs(cjson.decode(ARGV[1])) do
   replies[#replies + 1] = redis.call('INFO', 'persistence')
 end
 return replies`;
-
-const READERS: Record<string, (key: string) => RedisCommand> = {
-  none: () => ["PING"],
-  string: (key) => ["EVAL", "return redis.sha1hex(redis.call('GET', KEYS[1]))", 1, key],
-  list: (key) => ["LRANGE", key, 0, -1],
-  set: (key) => ["SORT_RO", key, "ALPHA"],
-  zset: (key) => ["ZRANGE", key, 0, -1, "WITHSCORES"],
-  stream: (key) => ["XRANGE", key, "-", "+"],
-  hash: (key) => [
-    "EVAL",
-    `local fields = redis.call('HKEYS', KEYS[1])
-    table.sort(fields)
-    for i, field in ipairs(fields) do
-      local ttl = redis.pcall('HPEXPIRETIME', KEYS[1], 'FIELDS', 1, field)[1]
-      fields[i] = {field, redis.call('HGET', KEYS[1], field), ttl or -1}
-    end
-    return fields`,
-    1,
-    key,
-  ],
-};
-
-async function readKey(redis: RedisConnection, db: number, key: string): Promise<unknown> {
-  const [, type, expiresAt] = await redis.callPipelined([
-    ["SELECT", db],
-    ["TYPE", key],
-    ["PEXPIRETIME", key],
-  ]);
-  const [value] = await redis.callPipelined([READERS[String(type)]?.(key) ?? ["DUMP", key]]);
-  expect(value).not.toBeInstanceOf(Error);
-  return { type, expiresAt, value };
-}
 
 /** Runs a command, transaction or script on the master, and returns the commands that have changed something. */
 async function runOnMaster(master: RedisConnection, { db, kind, steps }: RandomWrite) {

@@ -62,7 +62,7 @@ beforeEach(async () => {
   await waitForNextSecond();
 });
 
-it("finds and undoes a bad deploy with the commands of the guide, and keeps all later writes", async () => {
+it("finds and undoes a bad deploy with the commands of the runbook, and keeps all later writes", async () => {
   await sendEach(1_000, (i) => ["HSET", `cart:${i}`, "book", 1, "pen", 2]);
   await sendEach(2_000, (i) => ["SET", `price:${i}`, i + 1]);
   const period = await runInOwnSeconds(redis, async () => {
@@ -74,10 +74,7 @@ it("finds and undoes a bad deploy with the commands of the guide, and keeps all 
   await sendEach(20, (i) => ["SET", `price:${i}`, "edited"]);
   await redis.call("WAIT", 1, 10_000);
 
-  const section = readRepoFile("docs/guides/recovery.md")
-    .split(/^#+ /m)
-    .find((each) => each.startsWith("Undo bad writes\n"));
-  const lines = parseMarkdownPage(section ?? "")
+  const lines = parseMarkdownPage(readRepoFile("docs/runbooks/undo-writes.md"))
     .code.filter(({ language }) => language === "sh")
     .flatMap(({ text }) => text.trim().split("\n"));
   const outputs = [];
@@ -95,9 +92,7 @@ it("finds and undoes a bad deploy with the commands of the guide, and keeps all 
   }
   expect(outputs.join("")).toMatch(/^ *1000 +0 +DEL +cart:\* /m);
   expect(outputs.at(-1)).toMatch(/now: +hash of 2: .*\n +afterward: hash of 4: "book=1", "pen=2"/);
-  expect(outputs.at(-1)).toMatch(
-    /computed from the damaged data is not repaired[^]*already missing left no trace/,
-  );
+  expect(outputs.at(-1)).toMatch(/cannot correct what clients computed from the damaged data/);
   expect(await redis.call("HLEN", "cart:1")).toBe(1);
   const wide = await run("restore", "--undo", period, "--keys", "*", ...IDENTITY, "--dry-run", "--json");
   expect(JSON.parse(wide.out)).toMatchObject({ repeated: 1, repeatedKeys: [{ db: 0, key: "cart:0" }] });
@@ -266,7 +261,7 @@ it("lists a key whose later write depended on the damage, and keeps the entries 
   );
   expect(
     (await undo(period, "a:*")).skippedKeys.map(({ key, reason }) => `${key} ${reason}`).toSorted(),
-  ).toEqual(["a:float conflict", "a:lock conflict", "a:queue conflict"]);
+  ).toEqual(["a:float overwritten", "a:lock overwritten", "a:queue consumed"]);
   expect(
     await send(
       ["XLEN", "a:maxlen"],
@@ -278,7 +273,7 @@ it("lists a key whose later write depended on the damage, and keeps the entries 
   ).toEqual([6, 6, ["old", "first"], ["good"], ["new", "1"]]);
 });
 
-it("lists the keys that a too narrow undo has replaced, and repairs them with --overwrite", async () => {
+it("repairs the keys of a too narrow undo again when the period is extended", async () => {
   const fields = Array.from({ length: 600 }, (_, i) => [`field${i}`, i]).flat();
   await send(["SET", "k:count", 10], ["SET", "k:created", "old"], ["HSET", "k:large", ...fields]);
   const early = await damage(["INCR", "k:count"], ["DEL", "k:created"]);
@@ -288,8 +283,7 @@ it("lists the keys that a too narrow undo has replaced, and repairs them with --
   expect(await undo(late, "k:*")).toMatchObject({ code: 0, created: 0, replaced: 0, deleted: 0 });
 
   const whole = `${early.split("..")[0]}..${late.split("..")[1]}`;
-  expect(await undo(whole, "k:*")).toMatchObject({ code: 1, replaced: 0, skippedByReason: { restored: 2 } });
-  expect(await undo(whole, "k:*", "--overwrite")).toMatchObject({ code: 0, created: 1, replaced: 1 });
+  expect(await undo(whole, "k:*")).toMatchObject({ code: 0, created: 1, replaced: 1 });
   expect(await send(["MGET", "k:count", "k:created"], ["HLEN", "k:large"])).toEqual([["110", "old"], 601]);
 });
 
@@ -391,6 +385,10 @@ it("refuses bad input and writes that it cannot follow, before it changes anythi
     [[`yesterday..${until}`, "--keys", "*"], 2, 'reading the time "yesterday"'],
     [[period, "--keys", "*", "--force"], 2, "--undo and --force cannot be combined"],
     [[period, "--keys", "*", "--command", "delete"], 2, 'has no command "delete"'],
+    [[period, "cart:1", "--keys", "*"], 2, '"cart:1" is none'],
+    [[period, "--keys", "*", "--accept", "changing"], 2, 'cannot accept "changing"'],
+    [[period, "--keys", "*", "--into-db", "5"], 2, "another single one in --db"],
+    [[period, "--keys", "*", "--db", "1", "--into-db", "0"], 1, "needs an empty database"],
     [[period, "--keys", "other:*"], 1, "no write in that period matches"],
     [[`2020-01-01T00:00:00Z..${until}`, "--keys", "*"], 1, "does not cover 2019-12-31T23:59:59Z"],
   ] as const) {

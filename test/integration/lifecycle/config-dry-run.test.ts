@@ -147,7 +147,7 @@ describe("configuration that would fail at runtime", () => {
     // The cluster would run, but some Vedette commands would fail.
     [
       `redis: { config: { rename-command: ['EVAL ""', 'BGSAVE ""', 'FLUSHALL wipe'] } }`,
-      "redis.config.rename-command: these features will not work: vedette backup (BGSAVE), value comparison in vedette backup (EVAL), vedette restore --undo (EVAL), vedette flush-all (FLUSHALL), vedette lost-writes (EVAL) (found",
+      "redis.config.rename-command: these features will not work: vedette backup (BGSAVE), value comparison in vedette backup (EVAL), vedette restore --overwrite (EVAL), vedette restore --undo (EVAL), vedette flush-all (FLUSHALL), vedette lost-writes (EVAL) (found",
     ],
     [
       "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/no-scripts.acl } }",

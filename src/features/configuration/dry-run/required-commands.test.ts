@@ -10,6 +10,7 @@ it("lists each feature once, with the commands that it lacks", () => {
   expect(listImpairedFeatures(["FLUSHALL", "KEYS"])).toEqual(["vedette flush-all (FLUSHALL)"]);
   expect(listImpairedFeatures(["RANDOMKEY", "EVAL"])).toEqual([
     "value comparison in vedette backup (EVAL, RANDOMKEY)",
+    "vedette restore --overwrite (EVAL)",
     "vedette restore --undo (EVAL)",
     "vedette lost-writes (EVAL)",
   ]);
@@ -27,7 +28,7 @@ const EXCLUDED_FILES =
  */
 const CONDITIONAL_COMMANDS = ["AUTH", "SAVE", "FAILOVER"];
 /** Commands that a key restore or an undo sends only to its scratch server. */
-const SCRATCH_COMMANDS = ["DEL", "LRANGE", "EVALSHA"];
+const SCRATCH_COMMANDS = ["DEL", "LRANGE", "FCALL"];
 
 it("tests every command that the source code sends to data nodes", () => {
   const { topology } = parseTopology("", "/srv/vedette.yaml", "vedette.yaml");

@@ -13,8 +13,9 @@ export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: re
   { feature: "vedette backup archive", commands: ["BGREWRITEAOF"] },
   {
     feature: "vedette restore --keys",
-    commands: ["EXISTS k", "MEMORY USAGE k", "PEXPIRETIME k", "DUMP k", "RESTORE k 0 v"],
+    commands: ["EXISTS k", "MEMORY USAGE k", "PEXPIRETIME k", "DUMP k", "RESTORE k 0 v", "MULTI", "UNLINK k"],
   },
+  { feature: "vedette restore --overwrite", commands: ["EVAL x 0"] },
   { feature: "the check for function libraries in vedette restore --keys", commands: ["FUNCTION LIST"] },
   {
     feature: "vedette restore --undo",

@@ -3,6 +3,7 @@ import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../../base/remedy
 import { pluralize } from "../../../base/units.ts";
 import { escapeKeyName } from "../../../base/untrusted-names.ts";
 import type { RedisCommand, RedisConnection } from "../../../redis/connection.ts";
+import { matchesKeyPattern } from "../../../redis/key-pattern.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { sumKeyCounts } from "../../backup/backup-manifest.ts";
 import { compareValues, type ValueComparison } from "./compare-values.ts";
@@ -45,8 +46,8 @@ export interface KeyComparison extends Record<KeyState, number> {
 }
 
 export interface KeySelection {
-  /** The value of `--keys`: a glob-style pattern, as in `SCAN MATCH`. */
-  pattern: string;
+  /** The values of `--keys`: glob-style patterns, as in `SCAN MATCH`. */
+  patterns: readonly string[];
   /** The value of `--db`. By default, all databases are copied. */
   onlyDatabases?: readonly number[] | undefined;
   /** Whether keys that are `different` or `unknown` are copied too. */
@@ -158,19 +159,20 @@ function createEmptyCounts(): Record<KeyState, number> {
 
 /** Yields batches of the selected database's matching keys. `SCAN` repeats no key, because that database never shrinks. */
 async function* scanMatchingKeys(
-  { source, pattern, lostWrites, signal }: KeyJob,
+  { source, patterns, lostWrites, signal }: KeyJob,
   db: number,
   onScan: (scanned: number) => void,
 ): AsyncGenerator<Buffer[]> {
+  const globs = patterns.map((pattern) => Buffer.from(pattern));
+  const match = patterns.length === 1 ? ["MATCH", ...patterns] : [];
   const isSelected = (name: Buffer) =>
-    lostWrites === undefined || lostWrites.keys.get(db)?.has(name.toString("latin1")) === true;
+    (globs.length === 1 || globs.some((glob) => matchesKeyPattern(glob, name))) &&
+    (lostWrites === undefined || lostWrites.keys.get(db)?.has(name.toString("latin1")) === true);
   const pending: Buffer[] = [];
   let [cursor, scanned] = ["0", 0];
   do {
     signal.throwIfAborted();
-    const [reply] = await sendBatchOrThrow(source.scratch, [
-      ["SCAN", cursor, "MATCH", pattern, "COUNT", SCAN_COUNT],
-    ]);
+    const [reply] = await sendBatchOrThrow(source.scratch, [["SCAN", cursor, ...match, "COUNT", SCAN_COUNT]]);
     const [next, names] = reply as [Buffer, Buffer[]];
     cursor = next.toString();
     pending.push(...names.filter(isSelected));

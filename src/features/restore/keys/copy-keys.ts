@@ -1,7 +1,6 @@
 import { formatBytes } from "../../../base/units.ts";
 import { escapeKeyName } from "../../../base/untrusted-names.ts";
 import type { RedisCommand, RedisConnection } from "../../../redis/connection.ts";
-import { RedisError } from "../../../redis/redis-error.ts";
 import { COPY_MODES, getCopyListName, type CopyMode, type KeyJob } from "./compare-keys.ts";
 import {
   BATCH_BYTES,
@@ -11,11 +10,10 @@ import {
   getReadableBytes,
   dumpSourceKeys,
   groupBySize,
-  MAX_KEY_BYTES,
-  sendBatch,
   sendBatchOrThrow,
   type StoredKey,
 } from "./key-batches.ts";
+import { MAX_KEY_BYTES } from "./memory-policy.ts";
 import {
   countOnlineReplicas,
   describeStop,
@@ -24,6 +22,7 @@ import {
   waitForOneReplica,
   type CopyStop,
 } from "./pace-copy.ts";
+import { REPAIR_MARKER, replaceUnchangedKeys } from "./replace-keys.ts";
 import { readMasterValues, type ReplacedValuesWriter } from "./replaced-values.ts";
 
 /** What happened to the keys that a plan selected. The counts add up to that number. */
@@ -36,7 +35,7 @@ export interface KeyCopyOutcome {
   createdByClients: number;
   /** Keys that have expired since the plan. */
   expired: number;
-  /** Keys that are too large, or that the master has rejected. Any such key makes the exit code 1. */
+  /** Keys that are too large, that clients keep writing, or that the master has rejected. Any such key makes the exit code 1. */
   failed: number;
   /** The first ten of them. In `key`, bytes other than printable ASCII are `\xNN`. */
   failures: { db: number; key: string; reason: string }[];
@@ -47,6 +46,7 @@ export interface KeyCopyOutcome {
 }
 
 const MAX_LISTED_FAILURES = 10;
+const MAX_OVERWRITE_ATTEMPTS = 10;
 
 export interface CopyJob extends KeyJob {
   /** Receives each value before the copy replaces it. */
@@ -114,9 +114,8 @@ type DumpedKey = StoredKey & { payload: Buffer; transferBytes: number };
 
 async function copyBatch(target: BatchTarget, names: readonly Buffer[]): Promise<void> {
   const { job, master, db, outcome } = target;
-  const { scratch } = job.source;
   await master.call("SELECT", db);
-  const keys = await describeSourceKeys(scratch, names);
+  const keys = await describeSourceKeys(job.source.scratch, names);
   countKeys(outcome, "expired", names.length - keys.length);
   for (const { name, memoryBytes } of keys.filter((key) => key.memoryBytes > MAX_KEY_BYTES))
     recordFailure(
@@ -125,11 +124,12 @@ async function copyBatch(target: BatchTarget, names: readonly Buffer[]): Promise
       `it takes ${formatBytes(memoryBytes)}, and the limit is ${formatBytes(MAX_KEY_BYTES)}`,
     );
   const copyable = keys.filter((key) => key.memoryBytes <= MAX_KEY_BYTES);
-  for await (const group of target.mode === "replace"
-    ? saveInGroups(target, copyable)
+  const isReplacing = target.mode === "replace";
+  for (const group of isReplacing
+    ? await groupSavableKeys(target, copyable)
     : groupBySize(copyable, BATCH_BYTES)) {
     const payloads = await dumpSourceKeys(
-      scratch,
+      job.source.scratch,
       group.map(({ name }) => name),
     );
     const pending = group.flatMap((key, i): DumpedKey[] => {
@@ -141,14 +141,16 @@ async function copyBatch(target: BatchTarget, names: readonly Buffer[]): Promise
     countKeys(outcome, "expired", group.length - pending.length);
     while (pending.length > 0) {
       job.signal.throwIfAborted();
-      await writeKeys(target, pending.splice(0, await requireRoom(master, db, pending)));
+      const fitting = pending.splice(0, await requireRoom(master, db, pending));
+      await (isReplacing ? overwriteKeys : createKeys)(target, fitting);
+      if (target.hasReplicas) await waitForOneReplica(master);
     }
   }
 }
 
-/** Yields groups of keys to replace, each after saving the master's values. A value that cannot be saved stays. */
-async function* saveInGroups(target: BatchTarget, keys: readonly StoredKey[]): AsyncGenerator<StoredKey[]> {
-  const { job, master, db } = target;
+/** Returns groups of keys whose current values the master can send at once. A value that cannot be saved stays. */
+async function groupSavableKeys(target: BatchTarget, keys: readonly StoredKey[]): Promise<StoredKey[][]> {
+  const { master } = target;
   const current = await describeMasterKeys(
     master,
     keys.map(({ name }) => name),
@@ -161,43 +163,59 @@ async function* saveInGroups(target: BatchTarget, keys: readonly StoredKey[]): A
     recordFailure(target, key.name, reason);
     return [];
   });
-  for (const group of groupBySize(savable, Math.min(readableBytes, BATCH_BYTES))) {
-    const groupKeys = group.map(({ key }) => key);
-    await job.saved.save(
-      db,
-      await readMasterValues(
-        master,
-        groupKeys.map(({ name }) => name),
-      ),
-    );
-    yield groupKeys;
-  }
+  return groupBySize(savable, Math.min(readableBytes, BATCH_BYTES)).map((group) =>
+    group.map(({ key }) => key),
+  );
 }
 
-async function writeKeys(target: BatchTarget, keys: readonly DumpedKey[]): Promise<void> {
-  const { master, mode, outcome, hasReplicas } = target;
-  const flags = mode === "replace" ? ["ABSTTL", "REPLACE"] : ["ABSTTL"];
-  const replies = await sendBatch(
-    master,
-    keys.map(({ name, expiresAt, payload }): RedisCommand => [
+/** Saves and replaces keys. A key that a client changes in between is saved again, so that no write is lost. */
+async function overwriteKeys(target: BatchTarget, keys: readonly DumpedKey[]): Promise<void> {
+  const { job, master, db, outcome } = target;
+  let pending = keys;
+  for (let attempt = 1; pending.length > 0 && attempt <= MAX_OVERWRITE_ATTEMPTS; attempt++) {
+    const values = await readMasterValues(
+      master,
+      pending.map(({ name }) => name),
+    );
+    await job.saved.save(db, values);
+    const groups = pending.map((key, index) =>
+      values.slice(index, index + 1).map((current) => ({ ...key, current })),
+    );
+    const results = await replaceUnchangedKeys(master, groups, "");
+    pending = pending.filter(({ name }, index) => {
+      const result = results[index];
+      if (result === "replaced") countKeys(outcome, "overwritten");
+      else if (typeof result === "object") recordFailure(target, name, result.error);
+      return result === "outdated";
+    });
+  }
+  for (const { name } of pending)
+    recordFailure(target, name, "clients keep writing it; repeat the command while they pause");
+}
+
+/** Without `REPLACE`, `RESTORE` overwrites nothing, so this also works where scripts are disabled. */
+async function createKeys(target: BatchTarget, keys: readonly DumpedKey[]): Promise<void> {
+  const { master, outcome } = target;
+  const replies = await sendBatchOrThrow(master, [
+    ["MULTI"],
+    ["SET", REPAIR_MARKER, ""],
+    ["UNLINK", REPAIR_MARKER],
+    ...keys.map(({ name, expiresAt, payload }): RedisCommand => [
       "RESTORE",
       name,
       Math.max(0, expiresAt),
       payload,
-      ...flags,
+      "ABSTTL",
     ]),
-  );
-  let refusal: RedisError | null = null;
-  for (const [i, { name }] of keys.entries()) {
-    const reply = replies[i];
-    if (!(reply instanceof RedisError)) countKeys(outcome, mode === "replace" ? "overwritten" : "created");
-    else if (reply.reply === "BUSYKEY") countKeys(outcome, "createdByClients");
-    // ERR concerns this key, such as a payload that the master cannot load. OOM, READONLY and others concern all keys.
-    else if (reply.reply === "ERR") recordFailure(target, name, reply.message);
-    else refusal ??= reply;
+    ["EXEC"],
+  ]);
+  const results = (replies.at(-1) as unknown[]).slice(-keys.length);
+  for (const [index, { name }] of keys.entries()) {
+    const result = results[index];
+    if (!(result instanceof Error)) countKeys(outcome, "created");
+    else if (result.message.startsWith("BUSYKEY")) countKeys(outcome, "createdByClients");
+    else recordFailure(target, name, result.message);
   }
-  if (refusal !== null) throw refusal;
-  if (hasReplicas) await waitForOneReplica(master);
 }
 
 function countKeys(

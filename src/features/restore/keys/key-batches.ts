@@ -2,17 +2,12 @@ import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { queryInfo, type RedisCommand, type RedisConnection } from "../../../redis/connection.ts";
 import { getMemoryInfo } from "../../../redis/info.ts";
-import { getUsableBytes, type MasterMemory } from "./memory-policy.ts";
+import { getUsableBytes, MAX_KEY_BYTES, type MasterMemory } from "./memory-policy.ts";
 
 /** The number of keys in one pipeline. */
 export const BATCH_KEYS = 500;
 /** The memory of the values in one pipeline, in bytes. A larger key has a pipeline of its own. */
 export const BATCH_BYTES = 1024 * 1024;
-/**
- * The memory of the largest key that is copied or compared, in bytes. `RESTORE` blocks the master for up to a second
- * for each 100 MB, and a longer stall could cause a failover.
- */
-export const MAX_KEY_BYTES = 120 * 1024 * 1024;
 /** The timeout of one pipeline, in ms. */
 export const BATCH_TIMEOUT_MS = 60_000;
 
@@ -95,16 +90,17 @@ function toStoredKey(name: Buffer, expiresAt: unknown, memoryBytes: unknown): St
   return isMissing ? null : { name, memoryBytes, expiresAt: Number(expiresAt) };
 }
 
-/** Splits keys, in order, into groups of at most `maxBytes`. A larger key forms its own group. */
+/** Splits keys, in order, into groups of at most `maxBytes` and `maxKeys`. A larger key forms its own group. */
 export function groupBySize<Key extends { memoryBytes: number }>(
   keys: readonly Key[],
   maxBytes: number,
+  maxKeys = Infinity,
 ): Key[][] {
   const groups: Key[][] = [];
   let bytes = Infinity;
   for (const key of keys) {
     bytes += key.memoryBytes;
-    if (bytes > maxBytes) {
+    if (bytes > maxBytes || groups.at(-1)?.length === maxKeys) {
       groups.push([]);
       bytes = key.memoryBytes;
     }

@@ -19,6 +19,11 @@ export interface KeySize {
   transferBytes: number;
 }
 
+/**
+ * The memory of the largest key that is copied or compared, in bytes. `RESTORE` blocks the master for up to a second
+ * for each 100 MB, and a longer stall could cause a failover.
+ */
+export const MAX_KEY_BYTES = 120 * 1024 * 1024;
 /** The share of `maxmemory` that is left to the application, which continues to write during the copy. */
 const RESERVED_SHARE = 0.02;
 /** `MEMORY USAGE` omits a key's TTL entry, and part of the allocator's rounding. */

@@ -29,19 +29,33 @@ export function describeStop(error: unknown, signal: AbortSignal): CopyStop {
     : { cause: isFull ? "memory" : "error", message: describeError(error) };
 }
 
-/** Returns how many of the keys fit into the master now. Throws if not even the first one does. */
-export async function requireRoom(
+/** Returns how many of the keys fit into the master now. */
+export async function countRoom(
   master: RedisConnection,
   db: number,
   keys: readonly KeySize[],
 ): Promise<number> {
   const counts = parseKeyCounts(await queryInfo(master, "keyspace"));
   const database = { keys: counts.keys[`db${db}`] ?? 0, expires: counts.expires[`db${db}`] ?? 0 };
-  const memory = await readMasterMemory(master);
-  const count = countFittingKeys(memory, database, keys);
+  return countFittingKeys(await readMasterMemory(master), database, keys);
+}
+
+/** Like `countRoom`, but throws if not even the first key fits. */
+export async function requireRoom(
+  master: RedisConnection,
+  db: number,
+  keys: readonly KeySize[],
+): Promise<number> {
+  const count = await countRoom(master, db, keys);
   if (count > 0) return count;
-  throw new MasterFullError(
-    `the master uses ${formatBytes(memory.usedBytes)} of its maxmemory of ${formatBytes(memory.maxBytes)}, which leaves no room for the next key (${formatBytes(keys[0]?.memoryBytes ?? 0)})`,
+  throw await createMasterFullError(master, keys[0]?.memoryBytes ?? 0);
+}
+
+/** Returns the error for a key of `bytes` that does not fit into the master. */
+export async function createMasterFullError(master: RedisConnection, bytes: number): Promise<Error> {
+  const { usedBytes, maxBytes } = await readMasterMemory(master);
+  return new MasterFullError(
+    `the master uses ${formatBytes(usedBytes)} of its maxmemory of ${formatBytes(maxBytes)}, which leaves no room for the next key (${formatBytes(bytes)})`,
   );
 }
 

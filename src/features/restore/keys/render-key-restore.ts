@@ -7,7 +7,7 @@ import type { Colors } from "../../../terminal/colors.ts";
 import { alignRight, renderTable } from "../../../terminal/table.ts";
 import { KEY_STATES, type KeyState } from "./compare-keys.ts";
 import type { KeyCopyOutcome } from "./copy-keys.ts";
-import { MAX_KEY_BYTES } from "./key-batches.ts";
+import { MAX_KEY_BYTES } from "./memory-policy.ts";
 import { renderPrefixCounts } from "./key-prefixes.ts";
 import type { SavedValues } from "./replaced-values.ts";
 import {
@@ -22,7 +22,7 @@ const BLOCKING_KEY_BYTES = 10 * 1024 * 1024;
 
 /** Renders how the matching keys compare with the master, what happens to each kind, and any warnings. */
 export function renderKeyRestorePlan(plan: KeyRestorePlan, colors: Colors): string {
-  const { source, pattern, master, overwrite, databases } = plan;
+  const { source, patterns, master, overwrite, databases } = plan;
   const matched = KEY_STATES.reduce((sum, state) => sum + plan[state], 0);
   const ifExists = overwrite
     ? colors.yellow("will be overwritten")
@@ -46,7 +46,7 @@ export function renderKeyRestorePlan(plan: KeyRestorePlan, colors: Colors): stri
       ...(plan[state] > examples.length ? [`${indent}...`] : []),
     ];
   };
-  const headline = `${colors.bold(source)} has ${pluralize(matched, "key")} matching ${pattern}${plan.lostWrites === null ? "" : " that the lost writes touched"}`;
+  const headline = `${colors.bold(source)} has ${pluralize(matched, "key")} matching ${patterns.join(" or ")}${plan.lostWrites === null ? "" : " that the lost writes touched"}`;
   return [
     ...(matched === 0
       ? [`${headline}.`]

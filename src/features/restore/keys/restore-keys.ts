@@ -23,6 +23,7 @@ import {
 } from "./compare-keys.ts";
 import { copyKeys, createEmptyOutcome, type KeyCopyOutcome } from "./copy-keys.ts";
 import { BATCH_TIMEOUT_MS, readMasterMemory } from "./key-batches.ts";
+import { formatKeyOptions } from "./key-options.ts";
 import { getUsableBytes } from "./memory-policy.ts";
 import { listMissingDefinitions, type Definitions } from "./missing-definitions.ts";
 import { ReplacedValuesWriter, type SavedValues } from "./replaced-values.ts";
@@ -35,6 +36,8 @@ export interface KeyRestoreRequest extends Omit<KeyJob, "onProgress"> {
 export interface KeyRestorePlan extends KeySelection, KeyComparison {
   /** The ID of a backup or safety copy, the point in time, or the path of the file. */
   source: string;
+  /** The first of `patterns`. */
+  pattern: string;
   /** What the source lacks, and the problems that `--force` has overridden. */
   warnings: string[];
   /** The node that receives the keys. */
@@ -57,7 +60,7 @@ export interface KeyRestoreResult
   extends
     Pick<
       KeyRestorePlan,
-      "source" | "warnings" | "pattern" | "master" | "equal" | "lostWrites" | "notRestored"
+      "source" | "warnings" | "pattern" | "patterns" | "master" | "equal" | "lostWrites" | "notRestored"
     >,
     KeyCopyOutcome {
   /** Keys that are different or could not be compared, and that were left unchanged without `--overwrite`. */
@@ -96,12 +99,14 @@ export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, 
             () => copyPlannedKeys(ctx, request, plan, saved),
             request.signal,
           );
-    const { source, warnings, pattern, master, equal, different, unknown, overwrite, lostWrites } = plan;
+    const { source, warnings, pattern, patterns, master, equal, different, unknown, overwrite, lostWrites } =
+      plan;
     const durationMs = Math.round(ctx.clock.monotonic() - startedAt);
     return {
       source,
       warnings,
       pattern,
+      patterns,
       master,
       equal,
       notRestored: plan.notRestored,
@@ -152,7 +157,7 @@ export function assertNodesLoadPayloads(
 }
 
 async function planKeyRestore(ctx: Context, request: KeyRestoreRequest): Promise<KeyRestorePlan> {
-  const { source, pattern, overwrite, action } = request;
+  const { source, patterns, overwrite, action } = request;
   const snapshot = await observeCluster(ctx);
   const master = requireKeyRestoreMaster(ctx, snapshot, action);
   assertNodesLoadPayloads(snapshot, source.release, action);
@@ -167,7 +172,8 @@ async function planKeyRestore(ctx: Context, request: KeyRestoreRequest): Promise
       return {
         source: source.name,
         warnings: source.warnings,
-        pattern,
+        pattern: patterns[0] ?? "",
+        patterns,
         onlyDatabases: request.onlyDatabases,
         overwrite,
         master,
@@ -214,9 +220,9 @@ async function copyPlannedKeys(
   onProgress(0, 0);
   const outcome = { ...copied, stopped: (await detectFailover(ctx, master)) ?? copied.stopped };
   const filter =
-    (plan.onlyDatabases === undefined ? "" : ` --db ${plan.onlyDatabases.join(",")}`) +
+    formatKeyOptions(plan.patterns, plan.onlyDatabases ?? null).join(" ") +
     (plan.lostWrites === null ? "" : ` --lost-writes ${plan.lostWrites.id}`);
-  const cause = `restore --keys ${plan.pattern}${filter} from ${plan.source}: ${outcome.created} created, ${outcome.overwritten} overwritten${saved.formatForHistory()}`;
+  const cause = `restore ${filter} from ${plan.source}: ${outcome.created} created, ${outcome.overwritten} overwritten${saved.formatForHistory()}`;
   const ok = outcome.stopped === null && outcome.failed === 0;
   await appendHistory(ctx, { kind: "operation", ok, cause, by: "vedette restore" });
   return outcome;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseTopology } from "../../config/load-topology.ts";
+import { parseTopology } from "../../../config/load-topology.ts";
 import { assertScriptCommands } from "./replace-keys.ts";
 
 const check = (rename: string) => () => {

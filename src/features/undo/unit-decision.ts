@@ -1,0 +1,32 @@
+import { MAX_KEY_BYTES } from "../restore/keys/memory-policy.ts";
+import type { Acceptance, SkipReason } from "./skip-reasons.ts";
+import type { ListedKey, PendingKey, TrackedKey, Unit } from "./tracked-keys.ts";
+
+/** Returns a key that is left alone for a reason that no write has caused. */
+export function leaveAlone(
+  { id, db, name, expiresAt }: PendingKey | ListedKey,
+  reason: SkipReason,
+): ListedKey {
+  return { id, db, name, expiresAt, state: "listed", reason };
+}
+
+/** Leaves all keys of a unit alone if one of them is. With `linked` accepted, returns the others as units of their own. */
+export function decideUnit(unit: Unit, accepted: readonly Acceptance[]): Unit[] {
+  const keys = unit.map((key) =>
+    key.state === "pending" && key.undoneBytes > MAX_KEY_BYTES ? leaveAlone(key, "large") : key,
+  );
+  const listed = keys.filter((key) => key.state === "listed");
+  const renumbered = listed.find(({ reason }) => reason === "renumbered");
+  // Accepting the reason of one key would merge the old and the new numbering.
+  const renumber = (key: TrackedKey): TrackedKey =>
+    key.state === "pending" || key.state === "listed"
+      ? { ...leaveAlone(key, "renumbered"), detail: renumbered?.detail }
+      : key;
+  if (renumbered !== undefined) return [keys.map(renumber)];
+  if (accepted.includes("linked")) return keys.map((key) => [key]);
+  return [
+    listed.length === 0
+      ? keys
+      : keys.map((key) => (key.state === "pending" ? leaveAlone(key, "linked") : key)),
+  ];
+}

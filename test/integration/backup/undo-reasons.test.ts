@@ -1,0 +1,275 @@
+// Each reason to leave a key alone, and its way forward.
+import { expect, it, onTestFinished } from "vitest";
+import { queryInfo } from "../../../src/redis/connection.ts";
+import { getMemoryInfo } from "../../../src/redis/info.ts";
+import { runVedetteSync } from "../../support/cli.ts";
+import { formatTime, getUnixTime } from "../../support/next-second.ts";
+import { listReasons, useUndoCluster } from "../../support/undo-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
+
+const { getCluster, getMaster, run, send, sendEach, damage, undo, preview, followAdvice } = useUndoCluster();
+
+const times = <T>(count: number, create: (index: number) => T) =>
+  Array.from({ length: count }, (_, i) => create(i));
+const countKeys = async (pattern: string) => ((await getMaster().call("KEYS", pattern)) as string[]).length;
+const waitForExpiry = (pattern: string) =>
+  waitFor(`${pattern} to expire`, async () => (await countKeys(pattern)) === 0, { timeoutMs: 20_000 });
+const NOTHING_CHANGED = { code: 0, created: 0, replaced: 0, deleted: 0 };
+
+it("lists a stream whose group has read past the trimmed entries, and makes those pending on request", async () => {
+  await sendEach(300, (i) => `XADD events ${i + 1}-0 n 1`);
+  await send("XGROUP CREATE events mail 0", "XREADGROUP GROUP mail c COUNT 100 NOACK STREAMS events >");
+  const period = await damage("XTRIM events MAXLEN 0");
+  await sendEach(5, (i) => `XADD events ${301 + i}-0 n 1`);
+  await send("XREADGROUP GROUP mail c STREAMS events >", "XACK events mail 301-0 302-0 303-0 304-0 305-0");
+
+  const result = await undo(period, "events");
+  const detail = "the group mail lacks 200 from 101-0 to 300-0";
+  expect(result).toMatchObject({ code: 1, skippedKeys: [{ reason: "undelivered", detail }] });
+  expect(await send("XLEN events")).toEqual([5]);
+  expect(await followAdvice(result, "undelivered")).toMatchObject({ code: 0, replaced: 1 });
+  expect(
+    await send(
+      "XAUTOCLAIM events mail c 60000 0 COUNT 999 JUSTID",
+      "XREADGROUP GROUP mail c STREAMS events >",
+    ),
+  ).toEqual([["0-0", times(200, (i) => `${101 + i}-0`), []], null]);
+});
+
+it("lists the queues that clients have consumed since, and puts back only what they never received", async () => {
+  await send("RPUSH q:list a b c", "RPUSH q:batch a b", "SADD q:set a b", "ZADD q:zset 1 a");
+  const period = await damage("DEL q:list q:batch q:set q:zset");
+  await send("RPUSH q:list x y", "LTRIM q:list 2 -1", "RPUSH q:batch x", "DEL q:batch", "RPUSH q:batch y");
+  await send("SADD q:set x", "SPOP q:set 9", "ZADD q:zset 2 x", "ZPOPMIN q:zset");
+  const result = await undo(period, "q:*");
+  expect(listReasons(result)).toEqual({
+    "q:list": "consumed",
+    "q:zset": "consumed",
+    "q:batch": "deleted",
+    "q:set": "deleted",
+  });
+  expect(await followAdvice(await followAdvice(result, "consumed"), "deleted", "unseen")).toMatchObject({
+    code: 0,
+  });
+  expect(
+    await send("LRANGE q:list 0 -1", "LRANGE q:batch 0 -1", "SORT q:set ALPHA", "ZRANGE q:zset 0 -1"),
+  ).toEqual([["a", "b", "c"], ["a", "b", "y"], ["a", "b"], ["a"]]);
+  expect(await undo(period, "q:*")).toMatchObject({ ...NOTHING_CHANGED, unchanged: 4 });
+});
+
+it("lets later writes and deletions win only on request, and counts the replaced keys by prefix", async () => {
+  await send(
+    "HSET s:1 user ann theme dark",
+    "HSET s:2 user bob",
+    "HSET s:3 lang en",
+    "MSET price:1 5 price:2 5",
+  );
+  const period = await damage("DEL s:1 s:2", "DEL price:1 price:2", "HDEL s:3 lang");
+  await send(
+    "HSET s:1 user guest",
+    "HSET s:2 seen 1",
+    "DEL s:2",
+    "HSETNX s:3 lang de",
+    "MSET price:1 6 price:2 6",
+  );
+  const out = await preview(period, "--keys", "s:*", "--keys", "price:*");
+  expect(out).toMatch(/affected 5 keys[^]*2 keys replaced by clients since, and kept:\n +2 db0 price:\*/);
+  expect(out).toMatch(/2 keys will be left alone \(overwritten\).*\n +db0 s:1 \(HSET at \S+\)/);
+
+  const result = await undo(period, "s:*");
+  expect(listReasons(result)).toEqual({ "s:1": "overwritten", "s:2": "deleted", "s:3": "overwritten" });
+  expect(await followAdvice(await followAdvice(result, "overwritten"), "deleted")).toMatchObject({
+    code: 0,
+    replacedByClients: 1,
+  });
+  expect(await send("HMGET s:1 user theme", "EXISTS s:2", "HGET s:3 lang")).toEqual([
+    ["guest", "dark"],
+    0,
+    "de",
+  ]);
+});
+
+it("leaves the other keys of a later or a selected transaction alone with one of them", async () => {
+  await send("MSET a 100 b 100 c 100 d 100 e 100 f 100");
+  const period = await damage("DEL a b c f", "MULTI", "DECRBY d 5", "INCRBY e 5", "EXEC");
+  await send("MULTI", "DECR a", "INCR b", "EXEC", "MULTI", "DECR b", "INCR c", "EXEC");
+  await send("INCRBYFLOAT c 0.5", "INCRBYFLOAT e 0.5", "INCR f");
+  const result = await undo(period, "?");
+  expect(listReasons(result)).toEqual({
+    a: "linked",
+    b: "linked",
+    c: "overwritten",
+    d: "linked",
+    e: "overwritten",
+  });
+  expect(await send("MGET a b d f")).toEqual([["-1", "0", "95", "101"]]);
+  await followAdvice(result, "linked");
+  expect(await send("MGET a b c d")).toEqual([["99", "100", "1.5", "100"]]);
+});
+
+it("names a later flush, and undoes both flushes together", async () => {
+  await sendEach(100, (i) => `SET session:a${i} 1`);
+  const first = await damage("FLUSHDB");
+  await sendEach(50, (i) => `SET session:b${i} 1`);
+  const second = await damage("SET session:late 1", "FLUSHDB");
+  expect(await undo(second, "session:*", "--command", "flushdb")).toMatchObject({ code: 0, created: 51 });
+  const result = await undo(first, "session:*");
+  expect(result).toMatchObject({ code: 1, affected: 100, skippedByReason: { deleted: 100 } });
+  expect(result.skippedKeys[0]?.write?.command).toBe("FLUSHDB");
+  expect(await followAdvice(result, "deleted")).toMatchObject({ code: 0, created: 100, unchanged: 51 });
+  expect(await countKeys("session:*")).toBe(151);
+});
+
+it("keeps an earlier undo of the same key in effect, in any order, and takes several periods", async () => {
+  for (const prefix of ["a", "b", "c"])
+    await send(`HSET ${prefix}:u name ann plan free`, `SET ${prefix}:n 10`);
+  const each = (...lines: string[]) =>
+    ["a", "b", "c"].flatMap((prefix) => lines.map((line) => line.replace("*", prefix)));
+  const first = await damage(...each("HDEL *:u name", "INCR *:n"));
+  await send(...each("HSET *:u mail m", "INCRBY *:n 100"));
+  const second = await damage(...each("HSET *:u plan X", "INCR *:n"));
+  for (const [period, pattern] of [
+    [first, "a:*"],
+    [second, "[ab]:*"],
+    [first, "b:*"],
+    [`${first} ${second}`, "c:*"],
+  ] as const)
+    expect(await undo(period, pattern), pattern).toMatchObject({ code: 0 });
+  for (const period of [first, second]) expect(await undo(period, "[ab]:*")).toMatchObject(NOTHING_CHANGED);
+  expect(await send(...each("HMGET *:u name plan mail", "GET *:n"))).toEqual(
+    times(3, () => [["ann", "free", "m"], "110"]).flat(),
+  );
+});
+
+it("tells a key restore from a client's RESTORE, and disregards it only on request", async () => {
+  await send("MSET mine old theirs old");
+  const period = await damage("MSET mine bad theirs bad");
+  const [payload] = await getMaster().callPipelinedBinary([["DUMP", "theirs"]], 10_000);
+  await send(["RESTORE", "theirs", 0, payload as Buffer, "ABSTTL", "REPLACE"]);
+  const { savedValues, ...first } = await undo(period, "*");
+  expect(first).toMatchObject({ code: 0, replaced: 1, replacedByClients: 1 });
+  expect((await run("restore", savedValues?.id ?? "", "--keys", "*", "--overwrite", "--yes")).code).toBe(0);
+  const second = await undo(period, "*");
+  expect(listReasons(second)).toEqual({ mine: "restored" });
+  expect(await followAdvice(second, "restored")).toMatchObject({ code: 0, replaced: 1 });
+  expect(await send("MGET mine theirs", "DBSIZE")).toEqual([["old", "bad"], 2]);
+  expect((await run("backup", "writes", "--list")).out).not.toContain("vedette");
+});
+
+it("brings back the keys that a bad TTL has ended, and counts a key that is gone either way as right", async () => {
+  const soon = (getUnixTime() + 4) * 1000;
+  await sendEach(100, (i) => `SET session:${i} 1 EX 3600`);
+  await sendEach(200, (i) => `SET rate:${i} 5 PXAT ${soon + 10 * i}`);
+  await send(`SET stale old PXAT ${soon}`);
+  const period = await damage(
+    ...times(100, (i) => `PEXPIRE session:${i} 500`),
+    ...times(200, (i) => `DEL rate:${i}`),
+    "PERSIST stale",
+  );
+  await waitFor("the earlier TTLs to be near", async () => Date.now() > soon, { timeoutMs: 10_000 });
+  await send(...times(200, (i) => [`INCR rate:${i}`, `PEXPIRE rate:${i} 2500`]).flat());
+  await waitForExpiry("rate:*");
+  await sendEach(100, (i) => `GET session:${i}`);
+
+  expect(await undo(period, "rate:*")).toMatchObject({ ...NOTHING_CHANGED, unchanged: 200 });
+  const result = await undo(period, "s*", "--command", "pexpireat,persist");
+  expect(result.skippedByReason).toEqual({ expired: 100, ttl: 1 });
+  expect(await followAdvice(await followAdvice(result, "expired"), "ttl")).toMatchObject({
+    code: 0,
+    deleted: 1,
+  });
+  expect(await countKeys("s*")).toBe(100);
+  expect((await send("TTL session:1"))[0]).toBeGreaterThan(3_000);
+});
+
+it("offers the key restore for a part of a script, and for a flushed queue that workers keep empty", async () => {
+  await send("MSET cache:1 x session:1 a session:2 b session:3 c");
+  const script = await damage([
+    "EVAL",
+    "for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('DEL', key) end",
+    0,
+  ]);
+  const partial = await undo(script, "session:[12]");
+  expect(await followAdvice(partial, "partial", "--to-time")).toMatchObject({ code: 0, created: 2 });
+  expect(await followAdvice(await undo(script, "session:3"), "partial")).toMatchObject({
+    code: 0,
+    created: 1,
+  });
+  expect(await countKeys("cache:*")).toBe(0);
+
+  const flush = await damage("LPUSH queue:default a b", "FLUSHDB");
+  await send("LPUSH queue:default x", "RPOP queue:default");
+  const consumed = await undo(flush, "queue:*", "--command", "flushdb");
+  const before = formatTime(Date.parse(consumed.from) / 1000 - 1);
+  const inspect = [
+    "restore",
+    "--to-time",
+    before,
+    "--before-flush",
+    "--inspect",
+    "--",
+    "LLEN",
+    "queue:default",
+  ];
+  expect(runVedetteSync(getCluster().dir, ...inspect).out.trim()).toBe("2");
+  expect(await followAdvice(consumed, "consumed", "--before-flush")).toMatchObject({ code: 0, created: 1 });
+  expect(await send("LRANGE queue:default 0 -1")).toEqual([["b", "a"]]);
+});
+
+it("prints a key restore for a key whose later writes cannot be carried over", async () => {
+  await send("SET text abc", "SADD source old");
+  const period = await damage("SET text 1", "SADD source junk");
+  await send("INCR text", "SUNIONSTORE copy source");
+  const result = await undo(period, "*");
+  expect(listReasons(result)).toEqual({ text: "conflict", copy: "copied" });
+  expect(await followAdvice(result, "copied")).toMatchObject({
+    skippedByReason: { conflict: 1 },
+    skipped: 1,
+  });
+  expect(await followAdvice(result, "conflict", "--overwrite", "text")).toMatchObject({ code: 0 });
+  expect(await send("GET text", "SMEMBERS source")).toEqual(["abc", ["old"]]);
+});
+
+it("deletes junk from a full master first, says what will not fit, and names a transaction that it leaves half repaired", async () => {
+  const setMaxmemory = (bytes: number) =>
+    getMaster().call("CONFIG", "SET", "maxmemory", bytes, "maxmemory-policy", "noeviction");
+  const getUsed = async () => getMemoryInfo(await queryInfo(getMaster(), "memory")).usedBytes ?? 0;
+  const fill = (prefix: string, count: number, bytes: number) =>
+    times(count, (i) => `SETRANGE ${prefix}:${i} ${bytes} x`);
+  onTestFinished(async () => void (await setMaxmemory(0)));
+  await send(...fill("cart", 20, 100_000), ...fill("part", 40, 500_000));
+  const period = await damage(
+    ...times(20, (i) => `DEL cart:${i}`),
+    "MULTI",
+    ...times(40, (i) => `SET part:${i} x`),
+    "EXEC",
+    ...fill("junk", 40, 300_000),
+  );
+  await setMaxmemory((await getUsed()) - 100_000);
+
+  expect(await preview(period, "--keys", "cart:*")).toContain("Not everything will fit");
+  expect(await preview(period, "--keys", "cart:*", "--keys", "junk:*")).not.toContain(
+    "Not everything will fit",
+  );
+  expect(await undo(period, "cart:*", "--keys", "junk:*")).toMatchObject({
+    code: 0,
+    created: 20,
+    deleted: 40,
+  });
+
+  const stopped = await undo(period, "part:*");
+  expect(stopped).toMatchObject({ code: 1, stopped: { cause: "memory" } });
+  const lengths = await sendEach(40, (i) => `STRLEN part:${i}`);
+  expect(stopped.replaced).toBeGreaterThan(0);
+  expect(stopped.halfRepaired.map(({ key }) => key).toSorted()).toEqual(
+    times(40, (i) => `part:${i}`)
+      .filter((_, i) => lengths[i] === 1)
+      .toSorted(),
+  );
+  await setMaxmemory(0);
+  expect(await undo(period, "part:*")).toMatchObject({
+    code: 0,
+    replaced: stopped.remaining,
+    halfRepaired: [],
+  });
+});
