@@ -2,6 +2,7 @@ import { execFile, spawn } from "node:child_process";
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { tryOrNull } from "../src/base/errors.ts";
 import { parseBackupManifest, type BackupManifest } from "../src/features/backup/backup-manifest.ts";
 import { withConnection } from "../src/redis/connection.ts";
 import { resolvePackageFile } from "../src/runtimes/control-plane/package-files.ts";
@@ -102,20 +103,29 @@ async function copyWithRedisCli(cluster: ManagedCluster): Promise<{ ms: number; 
   return { ms, bytes: size };
 }
 
-/** Runs a Vedette command and returns its stdout and the peak memory of its process (MB). */
+/** Runs a Vedette command and returns its stdout, and the peak memory of its process and of its largest child (MB). */
 export async function runWithPeakMemory(
   cwd: string,
   args: string[],
-): Promise<{ out: string; peakMb: number }> {
+): Promise<{ out: string; peakMb: number; childPeakMb: number }> {
   const child = spawn(process.execPath, [CLI_PATH, ...args], { cwd, stdio: ["ignore", "pipe", "inherit"] });
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
-  let peakMb = 0;
-  const timer = setInterval(() => (peakMb = Math.max(peakMb, readPeakMemoryMb(child.pid))), 50);
+  let [peakMb, childPeakMb] = [0, 0];
+  const timer = setInterval(() => {
+    peakMb = Math.max(peakMb, readPeakMemoryMb(child.pid));
+    childPeakMb = Math.max(childPeakMb, ...listDescendants(child.pid).map(readPeakMemoryMb));
+  }, 50);
   const code = await new Promise((resolve) => child.once("close", resolve));
   clearInterval(timer);
   if (code !== 0) throw new Error(`vedette ${args.join(" ")} exited with code ${String(code)}`);
-  return { out: output, peakMb };
+  return { out: output, peakMb, childPeakMb };
+}
+
+function listDescendants(pid: number | undefined): number[] {
+  const children =
+    tryOrNull(() => readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"))?.match(/\d+/g) ?? [];
+  return children.map(Number).flatMap((child) => [child, ...listDescendants(child)]);
 }
 
 function readPeakMemoryMb(pid: number | undefined): number {

@@ -40,6 +40,7 @@ import { benchSwitchover } from "./switchover.ts";
 import { benchThroughput } from "./throughput.ts";
 import { benchTls } from "./tls.ts";
 import { benchUndo } from "./undo.ts";
+import { benchUndoSize } from "./undo-size.ts";
 import { benchUpAndDown } from "./up.ts";
 import { benchStandby } from "./standby.ts";
 import { benchStall } from "./stall.ts";
@@ -80,6 +81,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   "key-census": benchKeyCensus,
   restore: benchRestore,
   undo: benchUndo,
+  "undo-size": benchUndoSize,
   standby: benchStandby,
   scale: benchScale,
   kubernetes: benchKubernetes,

@@ -108,7 +108,14 @@ function assertHandshakeReply(action: string, reply: string, isPsync: boolean): 
 
 /** Encodes a command in RESP, the format used on the wire and in append-only files. */
 export function encodeRespCommand(argv: readonly (string | Buffer)[]): Buffer {
-  const parts = argv.flatMap((arg) => [`$${Buffer.byteLength(arg)}\r\n`, arg, "\r\n"]);
-  const all = [`*${argv.length}\r\n`, ...parts];
-  return Buffer.concat(all.map((part) => (typeof part === "string" ? Buffer.from(part) : part)));
+  const parts: Buffer[] = [];
+  // Creating a buffer is the main cost, so adjacent text is joined first.
+  let text = `*${argv.length}\r\n`;
+  for (const arg of argv)
+    if (typeof arg === "string") text += `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`;
+    else {
+      parts.push(Buffer.from(`${text}$${arg.length}\r\n`), arg);
+      text = "\r\n";
+    }
+  return Buffer.concat([...parts, Buffer.from(text)]);
 }

@@ -19,6 +19,8 @@ export interface ArchivedWrite {
   command: ScannedAofCommand;
   /** The value of `REPAIR_MARKER` if a key restore or an undo has made the write, and otherwise null. */
   marker: string | null;
+  /** The result of `getWriteKeys`, once it has been computed. */
+  keys: WriteKeys | null;
 }
 
 export interface KeyRef {
@@ -62,7 +64,7 @@ export function createWriteScanner(
       } else if (!IGNORED_COMMANDS.test(name)) {
         // A timestamp can fall within a transaction, which has only one time.
         const time = transaction?.[0]?.time ?? (command.time === null ? -1 : command.time * 1000);
-        const write = { name, info, db: command.db ?? 0, time, command, marker };
+        const write = { name, info, db: command.db ?? 0, time, command, marker, keys: null };
         if (transaction === null) onWrites([write]);
         else transaction.push(write);
       }
@@ -76,7 +78,9 @@ export const isFlush = ({ name }: ArchivedWrite): boolean => name === "flushall"
 const STORING_COMMANDS = /store$|^(?:bitop|pfmerge)$/;
 
 /** Returns the keys of a write. Of a command with unknown keys, the first argument counts as written. */
-export function getWriteKeys({ name, info, db, command: { argv } }: ArchivedWrite): WriteKeys {
+export const getWriteKeys = (write: ArchivedWrite): WriteKeys => (write.keys ??= findWriteKeys(write));
+
+function findWriteKeys({ name, info, db, command: { argv } }: ArchivedWrite): WriteKeys {
   const toRefs = (names: readonly Buffer[], keyDb = db): KeyRef[] =>
     names.map((each) => ({ db: keyDb, name: each }));
   const getOption = (option: RegExp): Buffer[] => {

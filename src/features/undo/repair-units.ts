@@ -1,11 +1,6 @@
 import type { RedisConnection } from "../../redis/connection.ts";
 import { comparePayloads } from "../restore/keys/compare-values.ts";
-import {
-  BATCH_BYTES,
-  getReadableBytes,
-  groupBySize,
-  describeMasterKeys,
-} from "../restore/keys/key-batches.ts";
+import { BATCH_BYTES, getReadableBytes, groupBySize } from "../restore/keys/key-batches.ts";
 import { MAX_KEY_BYTES } from "../restore/keys/memory-policy.ts";
 import { countRoom, waitForOneReplica } from "../restore/keys/pace-copy.ts";
 import { replaceUnchangedKeys, type Replacement } from "../restore/keys/replace-keys.ts";
@@ -55,7 +50,7 @@ export async function repairUnits(job: RepairJob, units: readonly Unit<PendingKe
   for (const [db, inDatabase] of Map.groupBy(parts, ({ keys }) => keys[0]?.db ?? 0)) {
     await Promise.all([master.call("SELECT", job.intoDb ?? db), scratch.call("SELECT", db)]);
     for (const group of groupBySize(inDatabase, Math.min(readableBytes, BATCH_BYTES))) {
-      const pending = await prepareParts(job, db, await withoutGrownParts(job, group));
+      const pending = await prepareParts(job, db, group);
       while (pending.length > 0) {
         job.signal.throwIfAborted();
         await replaceParts(job, db, await takeFittingParts(job, db, pending));
@@ -90,19 +85,6 @@ function postpone({ postponed }: RepairJob, keys: readonly PendingKey[], obstacl
   for (const key of keys) postponed.set(key.id, { key, obstacle });
 }
 
-/** Postpones the parts that clients have made much larger than the archive shows, which the master must not send. */
-async function withoutGrownParts(job: RepairJob, parts: readonly Part[]): Promise<Part[]> {
-  const names = parts.flatMap(({ keys }) => keys.map(({ name }) => name));
-  const sizes = (await describeMasterKeys(job.master, names)).values();
-  return parts.filter(({ keys }) => {
-    const grown = keys.filter(
-      (key) => (sizes.next().value?.memoryBytes ?? 0) > 2 * key.currentBytes + BATCH_BYTES,
-    );
-    if (grown.length > 0) postpone(job, keys, "changing");
-    return grown.length === 0;
-  });
-}
-
 /** Returns the replacements of the parts that the master has as the archive shows them. Postpones the others. */
 async function prepareParts(
   job: RepairJob,
@@ -112,8 +94,10 @@ async function prepareParts(
   const { replay, scratch, master } = job;
   const all = parts.flatMap(({ keys }) => keys);
   const names = all.map(({ name }) => name);
+  // Clients may have made a key much larger than the archive shows.
+  const maxBytes = BATCH_BYTES + 2 * all.reduce((most, key) => Math.max(most, key.currentBytes), 0);
   const [values, undone] = await Promise.all([
-    readMasterValues(master, names),
+    readMasterValues(master, names, maxBytes),
     replay.call<[Buffer | null, number][]>(
       scratch,
       "dump",
@@ -128,7 +112,7 @@ async function prepareParts(
     if (current?.expiresAt !== key.expiresAt || expiresAt !== key.undoneExpiresAt) return "changing";
     if (key.expiresAt === MISSING || comparisons[index] === "equal")
       return { key, current, payload, expiresAt };
-    return comparisons[index] === "unknown" ? "uncomparable" : "changing";
+    return comparisons[index] === "unknown" && current.payload !== null ? "uncomparable" : "changing";
   };
   let next = 0;
   return parts.flatMap(({ unit, keys }) => {

@@ -18,7 +18,7 @@ import { sendBatch, sendBatchOrThrow } from "../restore/keys/key-batches.ts";
 import { checkRdbIntegrity } from "../restore/prepare-restore-source.ts";
 import { ArchiveFollower, type ArchiveRequest } from "./archive-follower.ts";
 import { createWriteScanner, getCommandWord, type ArchivedWrite } from "./archived-writes.ts";
-import { EarlierUndos } from "./earlier-undos.ts";
+import { EarlierUndos, formatUndoMarker } from "./earlier-undos.ts";
 import { ReplayPlanner, type ReplaySink, type ScriptCall } from "./replay-planner.ts";
 import { renderReplayScript, REPLAY_FUNCTION } from "./script/replay-script.ts";
 import type { Acceptance } from "./skip-reasons.ts";
@@ -45,6 +45,9 @@ export class Replay {
   readonly planner: ReplayPlanner;
   private readonly script: string;
   private readonly scanner: AofScanner;
+  private readonly marker: string;
+  /** True once this process changes keys. It tells the script about those itself. */
+  private isRepairing = false;
   private sink: ReplaySink = { call: () => {}, run: () => {} };
 
   constructor(
@@ -55,11 +58,14 @@ export class Replay {
     const { ctx, filter, action, table, accepted, intoDb } = request;
     const databaseCount = Math.max(MIN_DATABASE_COUNT, getDatabaseCount(ctx.topology.redis.nodes[0]));
     const isCopy = intoDb !== null;
+    this.marker = formatUndoMarker(filter);
     this.workDb = 2 * databaseCount;
     this.script = renderReplayScript({ databaseCount, accepted, isCopy });
     const refusal = { action, next: follower.alternative };
     this.planner = new ReplayPlanner({ filter, earlierUndos, databaseCount, isCopy, refusal });
-    this.scanner = createWriteScanner(table, (writes) => this.planner.plan(writes, this.sink));
+    this.scanner = createWriteScanner(table, (writes) => {
+      if (!this.isRepairing || writes.at(-1)?.marker !== this.marker) this.planner.plan(writes, this.sink);
+    });
   }
 
   /** Yields the AOF that the server loads after the base file. */
@@ -89,6 +95,7 @@ export class Replay {
       const error = replies.find((reply, index) => reply instanceof Error && sent[index]?.[0] === "FCALL");
       if (error !== undefined) throw error;
     }
+    this.isRepairing = true;
   }
 
   /** Runs an operation of the replay script that belongs to no write. */

@@ -1,11 +1,14 @@
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
+import { connectNode, requireNode } from "../../../src/engine/context.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+import { waitForNextSecond } from "../../support/next-second.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { runInOwnSeconds } from "../../support/undo-period.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 /** From Debian's redis-redisearch. It calls `CONFIG GET` when it is loaded. */
@@ -52,6 +55,26 @@ it("restores a point in time with a search index", async () => {
   expect(code, err).toBe(0);
   expect(await call("FT.SEARCH", "books", "sentinel", "NOCONTENT")).toEqual([1, "book:1"]);
   expect(await run("restore", "--commit", "--yes")).toMatchObject({ code: 0 });
+});
+
+it("lists the keys of a module's type in an undo, and copies them only on request", async () => {
+  const cluster = getCluster();
+  await cluster.waitForConvergence();
+  const master = await connectNode(
+    cluster.ctx,
+    requireNode(cluster.topology, await cluster.getMaster()),
+    30_000,
+  );
+  onTestFinished(() => master.close());
+  expect((await run("backup", "archive")).code).toBe(0);
+  await master.call("FT.SUGADD", "names", "sentinel", 1);
+  await waitForNextSecond();
+  const period = await runInOwnSeconds(master, () => master.call("DEL", "names"));
+  const undo = (...args: string[]) => run("restore", "--undo", period, "--keys", "names", ...args, "--yes");
+  expect(await undo()).toMatchObject({ code: 1, out: expect.stringContaining("1 key left alone (unknown)") });
+  expect(await master.call("EXISTS", "names")).toBe(0);
+  expect(await undo("--accept", "unknown")).toMatchObject({ code: 0 });
+  expect(await master.call("FT.SUGGET", "names", "sent")).toEqual(["sentinel"]);
 });
 
 it.each<[string, (rdb: Buffer, command: Buffer) => Record<string, Buffer | string>, string]>([

@@ -176,6 +176,7 @@ async function overwriteKeys(target: BatchTarget, keys: readonly DumpedKey[]): P
     const values = await readMasterValues(
       master,
       pending.map(({ name }) => name),
+      MAX_KEY_BYTES,
     );
     await job.saved.save(db, values);
     const groups = pending.map((key, index) =>

@@ -4,7 +4,7 @@ import { advise, vedette } from "../../../base/remedy.ts";
 import { writeStreamToFile } from "../../../base/stream-to-file.ts";
 import { SAFETY_COPY_KEEP_MS } from "../../../cluster/safety-copy.ts";
 import type { Context } from "../../../engine/context.ts";
-import type { RedisCommand, RedisConnection } from "../../../redis/connection.ts";
+import type { RedisConnection } from "../../../redis/connection.ts";
 import { encodeRespCommand } from "../../../redis/replication-stream.ts";
 import {
   getReplacedValuesPart,
@@ -35,23 +35,34 @@ export function toSavedValues({ id, cause, keys, bytes, expiresAt }: ReplacedVal
   return { id, cause, keys, bytes, expiresAt: new Date(expiresAt).toISOString() };
 }
 
-/** Reads the values of keys in the master's selected database. */
+/** Returns each key's expiry time and payload. One script costs this process far less CPU than commands for each key. */
+const READ_SCRIPT = `#!lua flags=no-writes
+local replies = {}
+for i, key in ipairs(KEYS) do
+  local fits = (redis.call('MEMORY', 'USAGE', key, 'SAMPLES', 100) or 0) <= tonumber(ARGV[1])
+  replies[2 * i - 1], replies[2 * i] = redis.call('PEXPIRETIME', key), fits and redis.call('DUMP', key)
+end
+return replies
+`;
+
+/**
+ * Reads the values of keys in the master's selected database. One that takes more than `maxBytes` has no payload, although
+ * it exists, so `replaceUnchangedKeys` does not replace it.
+ */
 export async function readMasterValues(
   master: RedisConnection,
   names: readonly Buffer[],
+  maxBytes: number,
 ): Promise<KeyValue[]> {
-  if (names.length === 0) return [];
-  const [existing] = await sendBatchOrThrow(master, [["EXISTS", ...names]]);
-  const commands = names.flatMap((name): RedisCommand[] => [
-    ["DUMP", name],
-    ["PEXPIRETIME", name],
-  ]);
-  const replies = existing === 0 ? [] : await sendBatchOrThrow(master, commands);
+  const [reply] = await sendBatchOrThrow(master, [["EVAL", READ_SCRIPT, names.length, ...names, maxBytes]]);
+  const replies = reply as (number | Buffer | null)[];
   return names.map((name, index) => {
-    const payload = replies[2 * index];
-    return Buffer.isBuffer(payload)
-      ? { name, payload, expiresAt: Number(replies[2 * index + 1]) }
-      : { name, payload: null, expiresAt: -2 };
+    const payload = replies[2 * index + 1];
+    return {
+      name,
+      payload: Buffer.isBuffer(payload) ? payload : null,
+      expiresAt: Number(replies[2 * index]),
+    };
   });
 }
 
