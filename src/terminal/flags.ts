@@ -128,7 +128,10 @@ export const FLAGS = [
 export type Flag = (typeof FLAGS)[number];
 
 /** The flags whose repetitions are collected into an array. */
-export const REPEATABLE_FLAGS = ["--exclude-host <name>", "--keys <pattern>"] as const satisfies readonly Flag[];
+export const REPEATABLE_FLAGS = [
+  "--exclude-host <name>",
+  "--keys <pattern>",
+] as const satisfies readonly Flag[];
 
 /** The flags whose value is a list with commas, to which a repetition adds. Any other flag with a value is allowed once. */
 export const LIST_FLAGS: readonly Flag[] = [

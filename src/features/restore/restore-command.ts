@@ -24,7 +24,6 @@ import { ProgressBar } from "../../terminal/progress-bar.ts";
 import { runRedisCli } from "../../terminal/redis-cli.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
-import { isDateAlone, parseTimeArgument } from "../../terminal/time-options.ts";
 import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { sumKeyCounts } from "../backup/backup-manifest.ts";
 import { includeHiddenBackup, type BackupRepository } from "../backup/catalog/backup-catalog.ts";
@@ -40,8 +39,9 @@ import {
   restoreKeysOperation,
 } from "./keys/restore-keys.ts";
 import { RestoreLock } from "./restore-lock.ts";
+import { ARCHIVE_END, assertSingleMode, resolveSourceName } from "./restore-options.ts";
 import { readArchiveEnd } from "./latest-time.ts";
-import { assertInBackupStore, assertOtherCluster, openSourceBackups } from "./open-source-backups.ts";
+import { assertOtherCluster, openSourceBackups } from "./open-source-backups.ts";
 import { withScratchServer } from "../backup/verification/scratch-server.ts";
 import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
 import { renderRestoreOutcome, renderRollbackPlan } from "./render-finished-restore.ts";
@@ -70,9 +70,6 @@ interface RestoreArgs {
   options: CliOptions;
   signal: AbortSignal;
 }
-
-/** The name of the source for `--to-time latest`, until it is resolved to a time. */
-const ARCHIVE_END = "the end of the archive";
 
 /** Returns the keys of a failover's saved writes. That feature is in a higher layer. */
 type LostKeysReader = (ctx: Context, id: string, action: string) => Promise<LostKeys>;
@@ -162,45 +159,6 @@ const resultPresenter = {
   hasFailed: ({ problems }: RestoreResult) => problems.length > 0,
 };
 
-function assertSingleMode(options: CliOptions): void {
-  const {
-    keys,
-    commit,
-    rollback,
-    resume,
-    inspect,
-    node,
-    ignoreCapacity,
-    overwrite,
-    db,
-    lostWrites,
-    beforeFlush,
-  } = options;
-  const fullRestoreOptions = keys === undefined ? {} : { node, "ignore-capacity": ignoreCapacity };
-  const modes = Object.entries({ keys, commit, rollback, resume, inspect, ...fullRestoreOptions }).filter(
-    ([, value]) => value !== undefined,
-  );
-  if (modes.length > 1)
-    throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} cannot be combined`);
-  const next = "pass a pattern in quotes, such as --keys 'user:*'";
-  const flushOptions = inspect === true && beforeFlush === true ? {} : { db, "before-flush": beforeFlush };
-  const [keyOption] =
-    Object.entries({ overwrite, "lost-writes": lostWrites, ...flushOptions }).find(
-      ([, value]) => value !== undefined,
-    ) ?? [];
-  if (keys === undefined && keyOption !== undefined)
-    throw new UsageError(`restoring: --${keyOption} requires --keys`, { next });
-  if (options.fromCluster !== undefined && (commit ?? rollback ?? resume) !== undefined)
-    throw new UsageError(
-      "restoring: --from-cluster cannot be combined with --commit, --rollback or --resume",
-    );
-  const undoOptions = { command: options.command, accept: options.accept, "into-db": options.intoDb };
-  for (const [name, value] of Object.entries(undoOptions))
-    if (value !== undefined) throw new UsageError(`restoring: --${name} requires --undo`);
-  if (beforeFlush === true && options.toTime === undefined)
-    throw new UsageError("restoring: --before-flush requires --to-time");
-}
-
 /** Implements `restore --keys`. Returns 1 if a selected key could not be copied. */
 async function restoreKeys(
   invocation: Invocation,
@@ -242,37 +200,6 @@ async function restoreKeys(
       );
     });
   });
-}
-
-/**
- * Returns the backup ID or the point in time to restore, in the format that the restore's state record uses.
- */
-function resolveSourceName(id: string | undefined, options: CliOptions): string {
-  const { toTime } = options;
-  if (id !== undefined) assertInBackupStore(id, options);
-  if (toTime === undefined) {
-    if (id !== undefined) return id;
-    throw new UsageError("restoring: no backup was specified", {
-      next: advise`pass a backup ID (see ${vedette`backup list`}), \`latest\` for the newest verified backup, or the path of a dump.rdb`,
-    });
-  }
-  const activity = `reading --to-time ${toTime}`;
-  if (id !== undefined)
-    throw new UsageError(
-      `${activity}: this option restores from the AOF archive and cannot be combined with a backup ID; remove ${id}, or put the time in quotes if it contains a space`,
-    );
-  if (toTime.trim() === "latest") return ARCHIVE_END;
-  // The end of the day would include a mistake of that day, and its start would drop the day's writes.
-  if (isDateAlone(toTime))
-    throw new UsageError(`${activity}: a date alone could mean the start or the end of that day`, {
-      next: `add the time, such as ${toTime.trim()}T00:00 or ${toTime.trim()}T23:59:59`,
-    });
-  const time = parseTimeArgument(toTime, Date.now());
-  if (time === null)
-    throw new UsageError(
-      `${activity}: the value must be a time (2026-01-31T12:00:03Z; local time if it has no zone), a duration (10m for 10 minutes ago) or latest`,
-    );
-  return formatArchiveTime(time);
 }
 
 /** Fetches and verifies the backup, then calls `use` with it. */
