@@ -116,7 +116,10 @@ export class ReplayPlanner {
     isAll: boolean;
   } {
     const { filter } = this.options;
-    if (!matchesTimeAndCommand(filter, write)) return { write, keys: [], isAny: false, isAll: false };
+    // A period such as `10m..now` would otherwise take an earlier undo back.
+    const isEarlierUndo = Boolean(write.marker) && filter.commands?.includes("restore") !== true;
+    if (isEarlierUndo || !matchesTimeAndCommand(filter, write))
+      return { write, keys: [], isAny: false, isAll: false };
     if (isFlush(write)) {
       const isAll = write.name === "flushall" || matchesDatabase(filter, write.db);
       return { write, keys: [], isAny: isAll, isAll };

@@ -135,7 +135,8 @@ it("keeps an earlier undo of the same key in effect, in any order, and takes sev
     [`${first} ${second}`, "c:*"],
   ] as const)
     expect(await undo(period, pattern), pattern).toMatchObject({ code: 0 });
-  for (const period of [first, second]) expect(await undo(period, "[ab]:*")).toMatchObject(NOTHING_CHANGED);
+  for (const period of [first, second, `${second.split("..")[0]}..now`])
+    expect(await undo(period, "[ab]:*")).toMatchObject(NOTHING_CHANGED);
   expect(await send(...each("HMGET *:u name plan mail", "GET *:n"))).toEqual(
     times(3, () => [["ann", "free", "m"], "110"]).flat(),
   );

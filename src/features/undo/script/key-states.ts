@@ -8,6 +8,8 @@
 export const KEY_STATES_LUA = `
 local MISSING = -2
 local keys, ids = {}, {}
+-- The keys whose types have been checked. A fifth field would double the memory of a key's table.
+local checked = {}
 -- The second and the name of the write that is being replayed, and the database of the function's connection.
 local now, commandName, selected
 
@@ -48,12 +50,14 @@ local TYPES = {
   vectorset = {[7] = 'copyable'},
 }
 
-local function classify(side, key)
-  local kind = call(side, 'TYPE', key.name).ok
-  if kind == 'none' then return 'plain' end
-  return TYPES[kind] and TYPES[kind][string.byte(call(side, 'DUMP', key.name))] or 'unknown'
+-- Returns the type, the payload and the class of a value.
+local function probe(side, key)
+  local name = call(side, 'TYPE', key.name).ok
+  if name == 'none' then return name, false, 'plain' end
+  local payload = call(side, 'DUMP', key.name)
+  return name, payload, TYPES[name] and TYPES[name][string.byte(payload)] or 'unknown'
 end
-local function isPlain(key) return classify(key.db, key) == 'plain' and classify(undoneDb(key), key) == 'plain' end
+local function isPlain(key) return select(3, probe(undoneDb(key), key)) == 'plain' and select(3, probe(key.db, key)) == 'plain' end
 
 -- Returns the elements of a value. A field or a member counts together with its value or score.
 local function listElements(side, key, kind)
@@ -99,16 +103,11 @@ local function describeGroups(side, key)
   return groups
 end
 
--- Different payloads prove nothing, because they depend on the encoding and the hash order.
-local function isEqual(key)
-  local name = actual(key, 'TYPE').ok
-  if name ~= undone(key, 'TYPE').ok or not agrees(key, 'PEXPIRETIME') then return false end
-  local kind = TYPES[name]
-  if kind and kind.size and not agrees(key, kind.size) then return false end
-  if agrees(key, 'DUMP') then return true end
-  if hasUnseen(key) or not isPlain(key) then return false end
+-- Compares two plain values of one type. Different payloads prove nothing, because they depend on the encoding and the hash order.
+local function hasEqualElements(key, name)
+  if name ~= 'string' and (not agrees(key, TYPES[name].size) or hasUnseen(key)) then return false end
   if name == 'hash' or name == 'set' then return true end
-  return agrees(key, unpack(kind.read))
+  return agrees(key, unpack(TYPES[name].read))
     and (name ~= 'stream' or isSameReply(describeGroups(key.db, key), describeGroups(undoneDb(key), key)))
 end
 
@@ -133,7 +132,7 @@ local function fork(db, name, isFlushed)
   local key = findKey(db, name)
   if isAffected(key) then return key end
   if key then
-    key.isRestored, key.isChecked, key.isContained = nil, nil, nil
+    key.isRestored, key.isContained, checked[key] = nil, nil, nil
   else
     key = {db = db, name = name, state = 'same', expiry = MISSING}
     keys[#keys + 1] = key

@@ -66,7 +66,7 @@ local function skip(db, name, kind, isFlushed)
   if kind == 'partial' then tolerate(key, 'partial') end
   if kind == 'opaque' then tolerate(key, 'unknown') end
   -- A command without a rule may give an element a TTL.
-  if kind ~= 'ruled' and key.isChecked then key.isChecked = nil end
+  if kind ~= 'ruled' and checked[key] then checked[key] = nil end
   if key.isContained and actual(key, 'EXISTS') == 1 then key.isContained = nil end
   return key
 end
@@ -89,8 +89,8 @@ local function carryOver(key, condition, command)
   if wholeKey[condition] then return isAffected(key) and wholeKey[condition](key, command) end
   if key.state ~= 'pending' then return end
   -- DUMP reads the whole value, so the answer is noted.
-  if not key.isChecked and not isPlain(key) and not tolerate(key, 'unknown') then return end
-  key.isChecked = true
+  if not checked[key] and not isPlain(key) and not tolerate(key, 'unknown') then return end
+  checked[key] = true
   if not pcall(conditions[condition], key, command) then giveUp(key, 'conflict') end
   if key.state == 'pending' then key.expiry = undone(key, 'PEXPIRETIME') end
 end
@@ -176,31 +176,37 @@ function operations.flush(args)
   call(db, 'FLUSHDB')
 end
 
--- Decides about a key from its present values.
-local function settle(key)
-  local exists = not IS_COPY and actual(key, 'EXISTS') == 1
-  if isListed(key) and not exists and (key.isContained or hasExpired(key, now)) then return setState(key, 'same') end
-  if key.state ~= 'pending' then return end
-  if undone(key, 'EXISTS') == 0 then
-    if not exists then return setState(key, 'same') end
-    if key.expiry >= 0 and not tolerate(key, 'ttl') then return end
+local function readValue(side, key)
+  local expiry = call(side, 'PEXPIRETIME', key.name)
+  if expiry == MISSING or IS_COPY and side == key.db then return {expiry = MISSING, bytes = 0, class = 'plain'} end
+  local name, payload, class = probe(side, key)
+  return {expiry = expiry, name = name, payload = payload, class = class, bytes = call(side, 'MEMORY', 'USAGE', key.name, 'SAMPLES', 0)}
+end
+
+-- Decides about a pending key from its two present values.
+local function settle(key, current, earlier)
+  if current.expiry == earlier.expiry and current.name == earlier.name then
+    local arePlain = current.class == 'plain' and earlier.class == 'plain'
+    if current.payload == earlier.payload or arePlain and hasEqualElements(key, current.name) then return setState(key, 'same') end
   end
-  if exists and isEqual(key) then return setState(key, 'same') end
-  if key.isRestored and not tolerate(key, 'restored') then return end
-  if classify(undoneDb(key), key) == 'unknown' or exists and classify(key.db, key) == 'unknown' then tolerate(key, 'unknown') end
+  if earlier.expiry == MISSING and key.expiry >= 0 then tolerate(key, 'ttl') end
+  if key.isRestored then tolerate(key, 'restored') end
+  if current.class == 'unknown' or earlier.class == 'unknown' then tolerate(key, 'unknown') end
   -- Each server builds its own index of a vector set, so their payloads differ.
-  if exists and actual(key, 'TYPE').ok == 'vectorset' then tolerate(key, 'uncomparable') end
+  if current.name == 'vectorset' then tolerate(key, 'uncomparable') end
 end
 
 local function describeState(key)
   local id = ids[key.db][key.name]
-  if isAffected(key) then settle(key) end
+  if key.state == 'pending' then
+    local current, earlier = readValue(key.db, key), readValue(undoneDb(key), key)
+    settle(key, current, earlier)
+    if key.state == 'pending' then return {id, key.db, key.name, key.state, current.expiry, earlier.expiry, current.bytes, earlier.bytes} end
+  elseif isListed(key) and (key.isContained or hasExpired(key, now)) and not IS_COPY and actual(key, 'EXISTS') == 0 then
+    setState(key, 'same')
+  end
   if not isAffected(key) then return {id, key.db, key.name, key.state} end
-  local expiresAt = IS_COPY and MISSING or actual(key, 'PEXPIRETIME')
-  if key.state ~= 'pending' then return {id, key.db, key.name, key.state, expiresAt, unpack(key.cause)} end
-  local function measure(side, time) return time == MISSING and 0 or call(side, 'MEMORY', 'USAGE', key.name, 'SAMPLES', 0) or 0 end
-  local undoneExpiresAt = undone(key, 'PEXPIRETIME')
-  return {id, key.db, key.name, key.state, expiresAt, undoneExpiresAt, measure(key.db, expiresAt), measure(undoneDb(key), undoneExpiresAt)}
+  return {id, key.db, key.name, key.state, actual(key, 'PEXPIRETIME'), unpack(key.cause)}
 end
 
 -- Links numbered keys to their counters. Returns the highest ID, and the number of keys that this undo is about.
