@@ -1,5 +1,5 @@
 // Small applications that act on the replies which they get, and keep their own record of what Redis must hold.
-import { Queue, Worker } from "bullmq";
+import { Queue, Worker, type Job } from "bullmq";
 import type { Redis } from "ioredis";
 import { expect } from "vitest";
 
@@ -215,8 +215,8 @@ function createCache(context: ApplicationContext): Application {
   };
 }
 
-/** Runs up to `limit` jobs of a queue, and returns their data. */
-async function runJobs(connection: Redis, name: string, limit: number): Promise<string[]> {
+/** Runs up to `limit` jobs of a queue, and returns them. */
+export async function runJobs(connection: Redis, name: string, limit: number): Promise<Job<string>[]> {
   const worker = new Worker<string>(name, null, {
     connection,
     skipStalledCheck: true,
@@ -226,7 +226,7 @@ async function runJobs(connection: Redis, name: string, limit: number): Promise<
   while (results.length < limit) {
     const job = await worker.getNextJob("token", { block: false });
     if (!job) break;
-    results.push(job.data);
+    results.push(job);
     await job.moveToCompleted(null, "token", false);
   }
   await worker.close();
@@ -238,7 +238,7 @@ export function createJobQueue(context: ApplicationContext): Application & { add
   const { redis } = context;
   const name = context.prefix.replaceAll(":", "");
   const prefix = `bull:${name}:`;
-  const [added, ran]: [string[], string[]] = [[], []];
+  const [added, ran]: [string[], Job<string>[]] = [[], []];
   const removeOnComplete = context.random() < 0.5;
   const add = async () => {
     const queue = new Queue<string>(name, { connection: redis });
@@ -255,7 +255,7 @@ export function createJobQueue(context: ApplicationContext): Application & { add
     check: async (copy) => {
       for (const connection of copy === undefined ? [redis] : [redis, copy])
         ran.push(...(await runJobs(connection, name, Infinity)));
-      expect(ran.toSorted()).toEqual(added.toSorted());
+      expect(ran.map(({ data }) => data).toSorted()).toEqual(added.toSorted());
     },
   };
 }

@@ -47,6 +47,7 @@ const IGNORED_COMMANDS = /^(?:select|ping|s?publish|(?:script|function)\|\w+)$/;
 export function createWriteScanner(
   table: RedisCommandTable,
   onWrites: (writes: ArchivedWrite[]) => void,
+  onMarker: (marker: string) => void = () => {},
 ): AofScanner {
   let transaction: ArchivedWrite[] | null = null;
   let marker: string | null = null;
@@ -60,7 +61,7 @@ export function createWriteScanner(
         transaction = name === "multi" ? [] : null;
         marker = null;
       } else if (transaction !== null && command.argv[1]?.equals(MARKER_NAME) === true) {
-        if (name === "set") marker = String(command.argv[2]);
+        if (name === "set") onMarker((marker = String(command.argv[2])));
       } else if (!IGNORED_COMMANDS.test(name)) {
         // A timestamp can fall within a transaction, which has only one time.
         const time = transaction?.[0]?.time ?? (command.time === null ? -1 : command.time * 1000);
@@ -112,3 +113,7 @@ export const getCommandWord = (name: string): string => name.split("|")[0] ?? ""
 
 /** Returns a string that identifies a key. */
 export const getKeyId = ({ db, name }: KeyRef): string => `${db}:${name.toString("latin1")}`;
+
+export function parseKeyId(id: string): KeyRef {
+  return { db: Number.parseInt(id, 10), name: Buffer.from(id.slice(id.indexOf(":") + 1), "latin1") };
+}

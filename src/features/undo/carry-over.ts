@@ -6,8 +6,10 @@ import { getCommandWord, getWriteKeys, type ArchivedWrite, type KeyRef } from ".
  *
  * - `nothing`: an addition or an increment.
  * - `ttl`: nothing either; the write changes only the TTL.
+ * - `push`: a list that the write creates must not already have the elements, or the write may be building it again.
  * - `presence`: the key, or the element next to which the write adds one.
  * - `value`, `bit`, `range`, `index`, `fields`, `members`, `scores`: the part that the write overwrites or removes.
+ * - `values`: like `fields`, but a field may also have the written value already.
  * - `elements`, `matches`, `trim`, `entries`: what a pop, a trim or a removal takes out of a list, a sorted set or a stream.
  * - `claim`, `position`, `group`, `pending`: the entries that a consumer group receives, passes or gives up.
  * - `moved`: nothing; the key receives an element from a list, whose own step checks the pop.
@@ -17,12 +19,14 @@ import { getCommandWord, getWriteKeys, type ArchivedWrite, type KeyRef } from ".
 export type Condition =
   | "nothing"
   | "ttl"
+  | "push"
   | "presence"
   | "value"
   | "bit"
   | "range"
   | "index"
   | "fields"
+  | "values"
   | "members"
   | "scores"
   | "elements"
@@ -62,20 +66,31 @@ export interface CopyStep {
 }
 
 /** A condition for the command as it is, or a function that returns null for an option that it does not know. */
-type Rule = Condition | ((write: ArchivedWrite, args: readonly Buffer[]) => KeyStep[] | CopyStep | null);
+type Rule =
+  | Condition
+  | ((write: ArchivedWrite, args: readonly Buffer[], isLinked: boolean) => KeyStep[] | CopyStep | null);
 
 /**
  * The rules, by the names that an AOF has. A server records other commands as one of these, such as `SPOP` as `SREM`, and
  * `HINCRBYFLOAT` as `HSET`. Any command that is missing here makes the undo list its keys.
  */
 const RULES = toRuleMap([
-  ["append decr decrby hincrby incr incrby lpush pfadd pfcount rpush sadd zincrby", "nothing"],
+  ["append decr decrby hincrby incr incrby pfadd pfcount zincrby", "nothing"],
+  ["lpush rpush", "push"],
   ["xack xgroup|createconsumer", "nothing"],
   ["persist pexpireat", "ttl"],
   ["linsert lpushx rpushx", "presence"],
   ["setrange", "range"],
   ["lset", "index"],
-  ["hdel hmset hset", "fields"],
+  ["hdel", "fields"],
+  // The reply of these tells a transaction whether the member is new, and its other writes may depend on that.
+  ["sadd", (write, args, isLinked) => [toStep(write, isLinked ? "members" : "nothing", "SADD", args)]],
+  [
+    "hmset hset",
+    (write, args, isLinked) => [
+      toStep(write, isLinked || mayBeIncrement(args) ? "fields" : "values", "HSET", args),
+    ],
+  ],
   ["srem zrem", "members"],
   ["lpop ltrim rpop zpopmax zpopmin zremrangebylex zremrangebyrank zremrangebyscore", "elements"],
   ["lrem", "matches"],
@@ -124,11 +139,15 @@ function toRuleMap(rules: readonly [names: string, rule: Rule][]): ReadonlyMap<s
 /** Returns true if the table has a rule for a command. Such a command gives no part of a key a TTL. */
 export const hasCarryOverRule = ({ name }: ArchivedWrite): boolean => RULES.has(name);
 
-/** Returns what a write that stays does to its keys. A flush has no keys, and must not be passed. */
-export function planCarryOver(write: ArchivedWrite): KeyStep[] | CopyStep {
+/**
+ * Returns what a write that stays does to its keys. A flush has no keys, and must not be passed.
+ *
+ * @param isLinked true if the write's transaction also writes other keys
+ */
+export function planCarryOver(write: ArchivedWrite, isLinked: boolean): KeyStep[] | CopyStep {
   const args = write.command.argv.slice(1);
   const rule = RULES.get(write.name) ?? "unknown";
-  const planned = typeof rule === "string" ? null : rule(write, args);
+  const planned = typeof rule === "string" ? null : rule(write, args, isLinked);
   if (planned !== null) return planned;
   const { written, read } = getWriteKeys(write);
   const [key] = written;
@@ -170,6 +189,10 @@ const joinOptions = (args: readonly Buffer[]): string => args.map((arg) => `${to
 
 const hasOption = (args: readonly Buffer[], first: number, name: string): boolean =>
   args.slice(first).some((arg) => toOption(arg) === name);
+
+/** Returns true for arguments of `HSET` that may be the result of `HINCRBYFLOAT`. */
+const mayBeIncrement = (args: readonly Buffer[]): boolean =>
+  args.length === 3 && /^-?[\d.]+$/.test(toOption(args[2]));
 
 function planSet(
   write: ArchivedWrite,

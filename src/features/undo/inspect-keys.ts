@@ -15,7 +15,7 @@ type StateReply = [
 
 function parseState([id, db, name, reply, expiresAt, ...rest]: StateReply): TrackedKey {
   const state = reply.toString("latin1");
-  if (state === "same" || state === "replaced") return { id, db, name, state };
+  if (state === "same" || state === "replaced") return { id, db, name, state, isCoupled: expiresAt === 1 };
   if (state === "pending") {
     const [undoneExpiresAt, currentBytes, undoneBytes] = rest as [number, number, number];
     return { id, db, name, state, expiresAt, currentBytes, undoneExpiresAt, undoneBytes };

@@ -52,6 +52,7 @@ export function renderUndoPlan(plan: UndoPlan, colors: Colors): string {
           ),
           ...renderKeys(plan.repeatedKeys, plan.repeated, "  "),
         ]),
+    ...plan.earlierUndos.map((selection) => `The earlier undo of ${selection} stays in effect.`),
     intoDb === null
       ? `They have affected ${pluralize(plan.affected, "key")}. Without them, but with all other writes:`
       : `They have affected ${pluralize(plan.affected, "key")}. Database ${intoDb} gets the values from just before, and no other one changes:`,

@@ -2,7 +2,6 @@ import { expect, it } from "vitest";
 import type { RedisCommandInfo } from "../../redis/command-table.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { createWriteScanner } from "./archived-writes.ts";
-import { EarlierUndos } from "./earlier-undos.ts";
 import { ReplayPlanner, type ScriptCall } from "./replay-planner.ts";
 import { createWriteFilter } from "./write-filter.ts";
 
@@ -24,7 +23,7 @@ function plan(selected: string[], later: string[], maxKeys = 10): string[] {
   const refusal = { action: "undoing", next: "" };
   const planner = new ReplayPlanner({
     filter,
-    earlierUndos: new EarlierUndos(),
+    earlierUndos: new Map(),
     databaseCount: 16,
     isCopy: false,
     refusal,

@@ -3,9 +3,16 @@ import { escapeName } from "../../base/untrusted-names.ts";
 import type { Advice } from "../../base/remedy.ts";
 import { isDataWrite } from "../../redis/command-table.ts";
 import { formatArchiveTime } from "../archive/archive-chain.ts";
-import { getKeyId, getWriteKeys, isFlush, type ArchivedWrite, type KeyRef } from "./archived-writes.ts";
+import {
+  getKeyId,
+  getWriteKeys,
+  isFlush,
+  parseKeyId,
+  type ArchivedWrite,
+  type KeyRef,
+} from "./archived-writes.ts";
 import { hasCarryOverRule, planCarryOver } from "./carry-over.ts";
-import { formatUndoMarker, type EarlierUndos } from "./earlier-undos.ts";
+import { formatUndoMarker, parseUndoMarker, selectsRepairs, type EarlierUndos } from "./earlier-undos.ts";
 import { WriteCounter } from "./write-counter.ts";
 import { matchesDatabase, matchesKey, matchesTimeAndCommand, type WriteFilter } from "./write-filter.ts";
 
@@ -36,11 +43,17 @@ export interface PlannerOptions {
   maxKeys?: number;
 }
 
-/**
- * A write that the undone value does not get: one with a carry-over rule or without one, one whose keys are unknown, one
- * in a transaction that is only partly selected, or one that an earlier undo has selected.
- */
-type SkipKind = "ruled" | "unruled" | "opaque" | "partial" | "earlier";
+/** A selected write: one with a carry-over rule or without one, one whose keys are unknown, or one in a partly selected transaction. */
+type SkipKind = "ruled" | "unruled" | "opaque" | "partial";
+
+/** What this undo, or an earlier one, selects of a transaction. */
+interface Selection {
+  filter: WriteFilter;
+  isOwn: boolean;
+  /** The keys of each selected write. A flush has none. */
+  keys: Map<ArchivedWrite, KeyRef[]>;
+  isPartial: boolean;
+}
 
 /** The most keys that the selected writes may name. Each one takes memory here and in the temporary server. */
 export const MAX_SELECTED_KEYS = 5_000_000;
@@ -54,13 +67,35 @@ export class ReplayPlanner {
   /** The keys that the script may be tracking, each with its number of selected writes. After a selected flush, it may track all matching keys of that database. */
   private readonly trackedKeys = new Map<string, number>();
   private readonly flushedDatabases = new Set<number>();
+  /** The selected flushes. */
+  readonly flushes: Pick<ArchivedWrite, "name" | "db" | "time">[] = [];
+  private readonly markers = new Set<string>();
+  private readonly filters: readonly WriteFilter[];
   private readonly from: number;
   private readonly marker: string;
 
   constructor(private readonly options: PlannerOptions) {
     this.selectedWrites = new WriteCounter(options.filter);
-    this.from = Math.min(options.filter.from, options.earlierUndos.from);
+    this.filters = [options.filter, ...options.earlierUndos.values()];
+    this.from = Math.min(...this.filters.map(({ from }) => from));
     this.marker = formatUndoMarker(options.filter);
+  }
+
+  /** Notes that an undo or a key restore has run. */
+  noteMarker(marker: string): void {
+    if (this.isTracking && !this.options.isCopy && marker !== this.marker) this.markers.add(marker);
+  }
+
+  /** Returns the other undos that may concern the tracked keys, including those that were known from the start. */
+  listEarlierUndos(): EarlierUndos {
+    const concerns = (filter: WriteFilter): boolean =>
+      this.flushedDatabases.size > 0 ||
+      this.trackedKeys.keys().some((id) => matchesKey(filter, parseKeyId(id)));
+    const found = [...this.markers].flatMap((marker) => {
+      const filter = parseUndoMarker(marker);
+      return filter !== null && concerns(filter) ? [[marker, filter] as const] : [];
+    });
+    return new Map([...this.options.earlierUndos, ...found]);
   }
 
   /**
@@ -74,15 +109,14 @@ export class ReplayPlanner {
       for (const write of writes) sink.run(write, false);
       return;
     }
-    const selections = writes.map((write) => this.select(write));
-    const isSelected = selections.some(({ isAny }) => isAny);
-    const isPartial = !this.options.isCopy && !selections.every(({ isAll }) => isAll);
+    const selections = this.filters.flatMap((filter) => this.select(filter, writes) ?? []);
     // The link needs a counter's value before the transaction, but only a selected write starts to track its keys.
-    if (!isSelected) this.planLink(writes, sink, true);
-    for (const { write, keys, isAny } of selections)
-      if (isFlush(write)) this.planFlush(write, isAny, isPartial, sink);
-      else sink.run(write, this.planWrite(write, keys, isPartial, sink));
-    if (isSelected) this.planLink(writes, sink, false);
+    const isLinked = selections.length === 0 && this.planLink(writes, "later", sink);
+    for (const write of writes)
+      if (isFlush(write)) this.planFlush(write, selections, sink);
+      else sink.run(write, this.planWrite(write, selections, isLinked, sink));
+    if (selections.length > 0)
+      this.planLink(writes, writes.every(isBlindWrite) ? "selected" : "coupled", sink);
   }
 
   private get isTracking(): boolean {
@@ -108,95 +142,96 @@ export class ReplayPlanner {
     );
   }
 
-  /** Returns the keys for which a write is selected, and whether it is selected for any and for all of them. */
-  private select(write: ArchivedWrite): {
-    write: ArchivedWrite;
-    keys: KeyRef[];
-    isAny: boolean;
-    isAll: boolean;
-  } {
-    const { filter } = this.options;
-    // A period such as `10m..now` would otherwise take an earlier undo back.
-    const isEarlierUndo = Boolean(write.marker) && filter.commands?.includes("restore") !== true;
-    if (isEarlierUndo || !matchesTimeAndCommand(filter, write))
-      return { write, keys: [], isAny: false, isAll: false };
-    if (isFlush(write)) {
-      const isAll = write.name === "flushall" || matchesDatabase(filter, write.db);
-      return { write, keys: [], isAny: isAll, isAll };
+  /** Returns null if a filter selects none of the writes. */
+  private select(filter: WriteFilter, writes: readonly ArchivedWrite[]): Selection | null {
+    const keys: Selection["keys"] = new Map();
+    let isPartial = false;
+    for (const write of writes) {
+      const { written } = getWriteKeys(write);
+      const isMatch = matchesTimeAndCommand(filter, write) && (!write.marker || selectsRepairs(filter));
+      const matching = isMatch ? written.filter((key) => matchesKey(filter, key)) : [];
+      const isFlushMatch =
+        isMatch && isFlush(write) && (write.name === "flushall" || matchesDatabase(filter, write.db));
+      if (isFlushMatch || matching.length > 0) keys.set(write, matching);
+      // The keys of a repair do not depend on each other.
+      isPartial ||= write.marker === null && (!keys.has(write) || matching.length < written.length);
     }
-    const { written } = getWriteKeys(write);
-    const keys = written.filter((key) => matchesKey(filter, key));
-    // The keys of a repair do not depend on each other.
-    return {
-      write,
-      keys,
-      isAny: keys.length > 0,
-      isAll: keys.length === written.length || write.marker !== null,
-    };
+    const isOwn = filter === this.options.filter;
+    return keys.size === 0 ? null : { filter, isOwn, keys, isPartial: isPartial && !this.options.isCopy };
   }
 
-  private planFlush(write: ArchivedWrite, isSelected: boolean, isPartial: boolean, sink: ReplaySink): void {
-    const { filter, databaseCount, earlierUndos } = this.options;
-    if (isSelected) this.selectedWrites.add(write, null);
+  private planFlush(write: ArchivedWrite, selections: readonly Selection[], sink: ReplaySink): void {
+    const selecting = selections.filter(({ keys }) => keys.has(write));
+    if (selecting.some(({ isOwn }) => isOwn)) {
+      this.selectedWrites.add(write, null);
+      this.flushes.push({ name: write.name, db: write.db, time: write.time });
+    }
+    const { databaseCount, isCopy } = this.options;
     const databases =
       write.name === "flushdb" ? [write.db] : Array.from({ length: databaseCount }, (_, db) => db);
     for (const db of databases) {
-      const patterns = isSelected && matchesDatabase(filter, db) ? filter.patterns : [];
-      if (patterns.length > 0) this.flushedDatabases.add(db);
-      const earlier = earlierUndos.listFlushedNames(write, db);
-      for (const name of earlier) this.track({ db, name });
-      const kind: SkipKind = isPartial ? "partial" : "ruled";
-      sink.call(toCall("flush", write, [db, kind, patterns.length, ...patterns, ...earlier]));
+      const inDatabase = selecting.filter(({ filter }) => matchesDatabase(filter, db));
+      for (const { filter, isOwn, isPartial } of inDatabase) {
+        this.flushedDatabases.add(db);
+        const kind: SkipKind = isPartial ? "partial" : "ruled";
+        sink.call(toCall("spare", write, [kind, Number(isOwn), db, ...filter.patterns]));
+      }
+      sink.call(toCall("flush", write, [db, Number(isCopy || inDatabase.some(({ isOwn }) => isOwn))]));
     }
   }
 
   /** Plans what a write does to the undone values. Returns false if it concerns no tracked key. */
   private planWrite(
     write: ArchivedWrite,
-    selected: readonly KeyRef[],
-    isPartial: boolean,
+    selections: readonly Selection[],
+    isLinked: boolean,
     sink: ReplaySink,
   ): boolean {
-    const { earlierUndos, isCopy } = this.options;
     const { written, read } = getWriteKeys(write);
-    const skip = (keys: readonly KeyRef[], kind: SkipKind): void => {
-      if (keys.length > 0)
-        sink.call(toCall("skip", write, [kind, ...keys.flatMap((key) => this.track(key))]));
-    };
-    for (const key of selected) this.countSelectedWrite(write, key);
-    const kind = read === null ? "opaque" : hasCarryOverRule(write) ? "ruled" : "unruled";
-    skip(selected, isPartial ? "partial" : kind);
-    if (selected.length === written.length || isCopy) return selected.length > 0;
-    const skippedIds = new Set(selected.map(getKeyId));
-    const earlier = written.filter(
-      (key) => earlierUndos.selects(write, key) && !skippedIds.has(getKeyId(key)),
-    );
-    skip(earlier, "earlier");
-    for (const key of earlier) skippedIds.add(getKeyId(key));
+    const skippedIds = new Set<string>();
+    for (const { keys, isOwn, isPartial } of selections) {
+      const selected = (keys.get(write) ?? []).filter(
+        (key) => isOwn || (matchesKey(this.options.filter, key) && !skippedIds.has(getKeyId(key))),
+      );
+      if (selected.length === 0) continue;
+      for (const key of selected) skippedIds.add(getKeyId(key));
+      if (isOwn) for (const key of selected) this.countSelectedWrite(write, key);
+      const kind: SkipKind = isPartial
+        ? "partial"
+        : read === null
+          ? "opaque"
+          : hasCarryOverRule(write)
+            ? "ruled"
+            : "unruled";
+      sink.call(toCall("skip", write, [kind, Number(isOwn), ...selected.flatMap((key) => this.track(key))]));
+    }
+    const stays = (key: KeyRef): boolean => skippedIds.size === 0 || !skippedIds.has(getKeyId(key));
+    if (this.options.isCopy || !written.some(stays)) return skippedIds.size > 0;
     const keys =
       read === null
         ? write.command.argv.slice(1).map((name) => ({ db: write.db, name }))
         : [...written, ...read];
     if (!keys.some((key) => this.isTracked(key))) return false;
-    this.planLaterWrite(write, (key) => skippedIds.size === 0 || !skippedIds.has(getKeyId(key)), sink);
+    if (write.marker === null) this.planLaterWrite(write, stays, isLinked, sink);
+    else {
+      const author =
+        write.marker === this.marker
+          ? "own"
+          : this.options.earlierUndos.has(write.marker)
+            ? "earlier"
+            : "other";
+      for (const { db, name } of written) sink.call(toCall("repair", write, [author, db, name]));
+    }
     return true;
   }
 
-  private planLaterWrite(write: ArchivedWrite, stays: (key: KeyRef) => boolean, sink: ReplaySink): void {
-    const { marker } = write;
-    if (marker !== null) {
-      for (const key of getWriteKeys(write).written.filter(stays)) {
-        const isOwn = marker === this.marker;
-        const author = isOwn
-          ? "own"
-          : this.options.earlierUndos.noteRepair(marker, key)
-            ? "earlier"
-            : "other";
-        sink.call(toCall("repair", write, [author, key.db, key.name]));
-      }
-      return;
-    }
-    const steps = planCarryOver(write);
+  private planLaterWrite(
+    write: ArchivedWrite,
+    stays: (key: KeyRef) => boolean,
+    isLinked: boolean,
+    sink: ReplaySink,
+  ): void {
+    const steps = planCarryOver(write, isLinked);
     if (Array.isArray(steps)) {
       for (const { key, condition, command } of steps)
         if (stays(key) && this.isTracked(key))
@@ -213,17 +248,29 @@ export class ReplayPlanner {
     sink.call(toCall("copy", write, [steps.condition, written.length, ...keys]));
   }
 
-  /** Links the keys of a transaction, a script or a command, so that they are repaired together or not at all. */
-  private planLink(writes: readonly ArchivedWrite[], sink: ReplaySink, withIncrements: boolean): void {
+  /**
+   * Links the keys of a transaction, a script or a command, so that they are repaired together or not at all. Returns
+   * false if it has no such keys.
+   *
+   * @param kind `coupled` for selected writes that belong together like a transfer, so that no key may stay replaced
+   */
+  private planLink(
+    writes: readonly ArchivedWrite[],
+    kind: "later" | "selected" | "coupled",
+    sink: ReplaySink,
+  ): boolean {
     const [first] = writes;
-    if (first === undefined || this.options.isCopy || !this.isTracking || hasIndependentKeys(writes)) return;
+    if (first === undefined || this.options.isCopy || !this.isTracking || hasIndependentKeys(writes))
+      return false;
     const written = writes.flatMap((write) => getWriteKeys(write).written.map((key) => ({ key, write })));
-    if (written.length < 2 || !written.some(({ key }) => this.isTracked(key))) return;
-    const args = [...Map.groupBy(written, ({ key }) => getKeyId(key)).values()].flatMap((group) => {
-      const increment = withIncrements ? group.reduce((sum, { write }) => sum + getIncrement(write), 0) : 0;
+    if (written.length < 2 || !written.some(({ key }) => this.isTracked(key))) return false;
+    const groups = [...Map.groupBy(written, ({ key }) => getKeyId(key)).values()];
+    const args = groups.flatMap((group) => {
+      const increment = group.reduce((sum, { write }) => sum + getIncrement(write), 0);
       return group.slice(0, 1).flatMap(({ key }) => [key.db, key.name, increment]);
     });
-    sink.call(toCall("link", first, args));
+    if (groups.length > 1) sink.call(toCall("link", first, [kind, ...args]));
+    return groups.length > 1;
   }
 
   private countSelectedWrite(write: ArchivedWrite, key: KeyRef): void {
@@ -272,6 +319,10 @@ function hasIndependentKeys(writes: readonly ArchivedWrite[]): boolean {
     )
   );
 }
+
+/** Returns true for a write whose result does not depend on the previous value. */
+const isBlindWrite = ({ name }: ArchivedWrite): boolean =>
+  /^(?:h?m?set|del|unlink|pexpireat|persist)$/.test(name);
 
 function getIncrement({ name, command }: ArchivedWrite): number {
   return name === "incr" ? 1 : name === "incrby" ? Number(command.argv[2]) || 0 : 0;

@@ -18,7 +18,7 @@ import { sendBatch, sendBatchOrThrow } from "../restore/keys/key-batches.ts";
 import { checkRdbIntegrity } from "../restore/prepare-restore-source.ts";
 import { ArchiveFollower, type ArchiveRequest } from "./archive-follower.ts";
 import { createWriteScanner, getCommandWord, type ArchivedWrite } from "./archived-writes.ts";
-import { EarlierUndos, formatUndoMarker } from "./earlier-undos.ts";
+import { formatUndoMarker, type EarlierUndos } from "./earlier-undos.ts";
 import { ReplayPlanner, type ReplaySink, type ScriptCall } from "./replay-planner.ts";
 import { renderReplayScript, REPLAY_FUNCTION } from "./script/replay-script.ts";
 import type { Acceptance } from "./skip-reasons.ts";
@@ -53,7 +53,7 @@ export class Replay {
   constructor(
     private readonly request: ReplayRequest,
     readonly follower: ArchiveFollower,
-    earlierUndos: EarlierUndos,
+    readonly earlierUndos: EarlierUndos,
   ) {
     const { ctx, filter, action, table, accepted, intoDb } = request;
     const databaseCount = Math.max(MIN_DATABASE_COUNT, getDatabaseCount(ctx.topology.redis.nodes[0]));
@@ -63,9 +63,13 @@ export class Replay {
     this.script = renderReplayScript({ databaseCount, accepted, isCopy });
     const refusal = { action, next: follower.alternative };
     this.planner = new ReplayPlanner({ filter, earlierUndos, databaseCount, isCopy, refusal });
-    this.scanner = createWriteScanner(table, (writes) => {
-      if (!this.isRepairing || writes.at(-1)?.marker !== this.marker) this.planner.plan(writes, this.sink);
-    });
+    this.scanner = createWriteScanner(
+      table,
+      (writes) => {
+        if (!this.isRepairing || writes.at(-1)?.marker !== this.marker) this.planner.plan(writes, this.sink);
+      },
+      (marker) => this.planner.noteMarker(marker),
+    );
   }
 
   /** Yields the AOF that the server loads after the base file. */
@@ -171,12 +175,17 @@ export async function withReplay<T>(
 ): Promise<T> {
   const { ctx, dir, action, signal, filter } = request;
   const aof = await createAofDirectory(dir);
-  const replay = await writeReplayAof(request, aof.increment, new EarlierUndos());
+  const replay = await writeReplayAof(request, aof.increment, new Map());
   const { follower } = replay;
   if (replay.planner.selectedWrites.list().length === 0)
     throw createRefusalError(
       `${action}: no write in that period matches`,
       advise`run ${vedette`backup writes --since ${formatArchiveTime(filter.from)} --until ${formatArchiveTime(filter.until)}`} to see its commands and key prefixes`,
+    );
+  if (request.intoDb !== null && replay.planner.flushes.length > 1)
+    throw createRefusalError(
+      `${action}: --into-db copies the keys of one moment, but ${replay.planner.flushes.length} flushes match`,
+      "name the second of one flush as the period, and use another database for each",
     );
   await fetchStoredFile(request, follower.firstChain.base, {
     path: aof.base,
@@ -206,18 +215,19 @@ export async function withReplay<T>(
   });
 }
 
-/** Writes the replay's AOF. Starts again if an earlier undo turns out to have repaired an affected key, whose writes must stay undone. */
+/** Writes the replay's AOF. Starts again if the archive shows another undo of the same keys, whose writes must stay undone. */
 async function writeReplayAof(
   request: ReplayRequest,
   path: string,
   earlierUndos: EarlierUndos,
 ): Promise<Replay> {
   const { dir, action, filter } = request;
-  const from = Math.min(filter.from, earlierUndos.from);
+  const from = Math.min(filter.from, ...earlierUndos.values().map((each) => each.from));
   const follower = await ArchiveFollower.open({ ...request, filter: { ...filter, from } });
   const replay = new Replay(request, follower, earlierUndos);
   request.onPhase("reading");
   await assertLocalFreeSpace(dir, follower.firstChain.base.plainBytes + follower.commandBytes, action);
   await writeStreamToFile(replay.encodeAof(), path);
-  return earlierUndos.includeFound() ? writeReplayAof(request, path, earlierUndos) : replay;
+  const found = replay.planner.listEarlierUndos();
+  return found.size > earlierUndos.size ? writeReplayAof(request, path, found) : replay;
 }

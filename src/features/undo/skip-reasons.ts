@@ -6,7 +6,8 @@ import { MAX_KEY_BYTES } from "../restore/keys/memory-policy.ts";
 /** Why an undo leaves a key alone. Each text continues "left alone, because". */
 export const SKIP_REASONS = {
   partial: "only a part of a transaction or command is selected",
-  overwritten: "a later write overwrote or removed something that the selected writes had hidden or changed",
+  overwritten:
+    "a later write overwrote, repeated or removed something that the selected writes had hidden or changed",
   consumed: "clients have popped or trimmed other elements than they would have without the selected writes",
   undelivered: "a consumer group has read past entries that it never received",
   renumbered: "a counter has given the same IDs to new keys, as in a job queue",
@@ -17,7 +18,7 @@ export const SKIP_REASONS = {
   copied: "a later command moved or copied affected data between keys",
   restored: "a key restore has set another value since",
   unknown: "Vedette does not know what a later command does, or the data type",
-  linked: "a transaction or script also wrote a key that is left alone",
+  linked: "a transaction or script also wrote a key that is left alone, or that a client has replaced",
   changing: "clients keep writing them, or another key of the same transaction",
   uncomparable: "Vedette cannot check that such a value, as of a vector set or a module, is still unchanged",
   large: `the value exceeds ${formatBytes(MAX_KEY_BYTES)}, or the master has too little free memory to send it`,

@@ -31,8 +31,15 @@ export interface ListedKey extends KeyIdentity {
   detail?: Buffer | undefined;
 }
 
-/** A key that the selected writes have affected. `same` needs no change, and a client has `replaced` one as a whole. */
-export type TrackedKey = PendingKey | ListedKey | (KeyIdentity & { state: "same" | "replaced" });
+/** A key that needs no change, or that a client has replaced as a whole. */
+interface SettledKey extends KeyIdentity {
+  state: "same" | "replaced";
+  /** True if a selected transaction, such as a transfer, has changed it relative to other keys. */
+  isCoupled: boolean;
+}
+
+/** A key that the selected writes have affected. */
+export type TrackedKey = PendingKey | ListedKey | SettledKey;
 
 /** Keys that transactions have written together. They are repaired together or not at all. */
 export type Unit<Key = TrackedKey> = readonly Key[];

@@ -4,6 +4,7 @@ import { pluralize } from "../../base/units.ts";
 import { matchesKeyPattern } from "../../redis/key-pattern.ts";
 import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { formatKeyOptions } from "../restore/keys/key-options.ts";
+import type { ArchivedWrite } from "./archived-writes.ts";
 import { ACCEPTANCES, type Acceptance, type SkipReason } from "./skip-reasons.ts";
 import type { ReasonFacts } from "./undo-tally.ts";
 import { formatSelection, type WriteSelection } from "./write-filter.ts";
@@ -14,6 +15,8 @@ export interface AdviceContext {
   intoDb: number | null;
   /** The lowercase names of the selected writes' commands. */
   commands: readonly string[];
+  /** The selected flushes. */
+  flushes: readonly Pick<ArchivedWrite, "name" | "db" | "time">[];
   /** The master's databases that have no keys. */
   emptyDatabases: readonly number[];
 }
@@ -37,7 +40,12 @@ export function adviseOnReason(context: AdviceContext, reason: SkipReason, facts
   const accept = (name: Acceptance): Advice =>
     advise`to ${ACCEPTANCES[name]}, run ${formatUndo({ ...context, accepted: [...context.accepted, name] })}`;
   const earlier = formatEarlierTime(context);
-  const overwrite = advise`to return a key to its earlier value without its later writes, run ${vedette`restore ${earlier} --keys KEY --overwrite`}`;
+  const [db, ...otherDatabases] = facts.databases.keys();
+  const restoreKey =
+    otherDatabases.length === 0
+      ? vedette`restore ${earlier} --keys KEY --db ${db ?? 0} --overwrite`
+      : vedette`restore ${earlier} --keys KEY --db NUMBER --overwrite`;
+  const overwrite = advise`to return a key to its earlier value without its later writes, run ${restoreKey}`;
   switch (reason) {
     case "partial":
       return [
@@ -81,7 +89,7 @@ export function adviseOnReason(context: AdviceContext, reason: SkipReason, facts
   }
 }
 
-const hasFlush = ({ commands }: AdviceContext): boolean => commands.some((name) => name.startsWith("flush"));
+const hasFlush = ({ flushes }: AdviceContext): boolean => flushes.length > 0;
 
 /** Returns the options of `restore` for the data before the selected writes. */
 function formatEarlierTime(context: AdviceContext): string[] {
@@ -114,14 +122,21 @@ function adviseOnFlushes(context: AdviceContext, { flushes }: ReasonFacts): Advi
   return [advise`if the later flush was a mistake too, run ${formatUndo({ ...context, selection })}`];
 }
 
-function adviseOnNumberings(context: AdviceContext, { numberings }: ReasonFacts): Advice[] {
-  return [...numberings].map(([db, prefixes], index) => {
-    // A byte that a command line cannot carry becomes a wildcard.
-    const patterns = [...prefixes].map(
-      (prefix) => `${prefix.replace(/[*?[\]\\]/g, "\\$&").replace(/[^ -~]/g, "?")}*`,
-    );
-    const selection = { ...context.selection, patterns, databases: [db] };
-    const intoDb = context.emptyDatabases.at(-1 - index);
+/** Each flush, or else each period, has ended another generation of jobs. Selecting only the deletions keeps the jobs that were added just before. */
+function adviseOnNumberings(context: AdviceContext, { databases }: ReasonFacts): Advice[] {
+  const deletions = context.commands.filter((name) => name === "del" || name === "unlink");
+  const selections = [...databases].flatMap(([db, patterns]) => {
+    const flushes = context.flushes.filter((flush) => flush.name === "flushall" || flush.db === db);
+    const commands = deletions.length > 0 ? deletions : context.selection.commands;
+    const generations =
+      flushes.length > 0
+        ? flushes.map(({ name, time }) => ({ periods: [{ from: time, until: time }], commands: [name] }))
+        : context.selection.periods.map((period) => ({ periods: [period], commands }));
+    return generations.map((generation) => ({ ...generation, patterns: [...patterns], databases: [db] }));
+  });
+  const targets = context.emptyDatabases.filter((db) => !databases.has(db));
+  return selections.map((selection, index) => {
+    const intoDb = targets.at(-1 - index);
     return intoDb === undefined
       ? advise`raise ${setting("redis.config.databases")} in ${CONFIG_FILE} to get an empty database for the earlier keys, run ${APPLY_CONFIG} and repeat the undo`
       : advise`to run each earlier job once, copy the earlier keys into an empty database with ${formatUndo({ selection, accepted: [], intoDb })}, and start a worker on database ${intoDb} until it is idle`;

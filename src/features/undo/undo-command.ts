@@ -158,8 +158,9 @@ function parseUndoOptions(args: readonly string[], options: CliOptions, now: num
   return filter;
 }
 
-function parseIntoDb({ intoDb }: CliOptions, { databases }: WriteFilter): number | null {
+function parseIntoDb({ intoDb }: CliOptions, { databases, periods }: WriteFilter): number | null {
   if (intoDb === undefined) return null;
+  if (periods.length > 1) throw new UsageError("undoing writes: --into-db takes one period");
   if (/^\d+$/.test(intoDb) && databases?.length === 1 && databases[0] !== Number(intoDb))
     return Number(intoDb);
   throw new UsageError(

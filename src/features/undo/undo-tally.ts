@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { escapeKeyName, escapeName } from "../../base/untrusted-names.ts";
 import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { PrefixCounter, type PrefixCount } from "../restore/keys/key-prefixes.ts";
@@ -47,8 +48,8 @@ export interface ReasonFacts {
   missing: PrefixCounter;
   /** The flushes that are the reason: the command's name by its second. */
   flushes: Map<number, string>;
-  /** The prefixes of renumbered keys, in Latin-1, by database. */
-  numberings: Map<number, Set<string>>;
+  /** The keys' databases, each with patterns for its renumbered keys. */
+  databases: Map<number, Set<string>>;
 }
 
 const MAX_LISTED_KEYS = 10_000;
@@ -117,11 +118,24 @@ export class UndoTally {
     const facts = this.facts.getOrInsertComputed(reason, () => ({
       missing: new PrefixCounter(),
       flushes: new Map(),
-      numberings: new Map(),
+      databases: new Map(),
     }));
     if (expiresAt === MISSING) facts.missing.add(db, name);
     if (write?.name.startsWith("flush") === true) facts.flushes.set(write.time, write.name);
-    if (detail && reason === "renumbered")
-      facts.numberings.getOrInsert(db, new Set()).add(detail.toString("latin1"));
+    const patterns = facts.databases.getOrInsert(db, new Set());
+    if (detail && reason === "renumbered") patterns.add(toFamilyPattern(name, detail));
   }
+}
+
+/** Returns a pattern for a key with as many fixed parts as `prefix`, such as `bull:mail:*` for `bull:mail:7:logs` and `bull:sms:`. */
+function toFamilyPattern(name: Buffer, prefix: Buffer): string {
+  const [parts, count] = [
+    name.toString("latin1").split(":"),
+    prefix.toString("latin1").split(":").length - 1,
+  ];
+  const fixed = Buffer.from(parts.slice(0, count).join(":"), "latin1");
+  // A byte that a command line cannot carry becomes a wildcard.
+  const isText = isUtf8(fixed) && !/\p{C}/u.test(String(fixed));
+  const escaped = fixed.toString(isText ? "utf8" : "latin1").replace(/[*?[\]\\]/g, "\\$&");
+  return (isText ? escaped : escaped.replace(/[^ -~]/g, "?")) + (parts.length > count ? ":*" : "");
 }

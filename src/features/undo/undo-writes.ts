@@ -19,6 +19,7 @@ import {
   waitForAllReplicas,
   type CopyStop,
 } from "../restore/keys/pace-copy.ts";
+import { replaceUnchangedKeys } from "../restore/keys/replace-keys.ts";
 import { ReplacedValuesWriter, type SavedValues } from "../restore/keys/replaced-values.ts";
 import {
   assertNodesLoadPayloads,
@@ -26,6 +27,7 @@ import {
   requireKeyRestoreMaster,
 } from "../restore/keys/restore-keys.ts";
 import { getCommandWord } from "./archived-writes.ts";
+import { formatUndoMarker } from "./earlier-undos.ts";
 import { describeKey, type KeyExample } from "./key-examples.ts";
 import { needsRoom, repairUnits, type RepairJob } from "./repair-units.ts";
 import type { LoadedReplay } from "./replay.ts";
@@ -34,7 +36,7 @@ import { countTrackedKeys, inspectUnits, listIds } from "./inspect-keys.ts";
 import { adviseOnReason, formatUndo } from "./undo-advice.ts";
 import { countChanges, getKeyChange, UndoTally, type KeyCounts } from "./undo-tally.ts";
 import { leaveAlone } from "./unit-decision.ts";
-import { formatSelection, toWriteSelection } from "./write-filter.ts";
+import { formatSelection, toWriteSelection, type WriteFilter } from "./write-filter.ts";
 import { toWriteGroupJson, type WriteGroupJson } from "./writes-json.ts";
 
 export interface UndoRequest {
@@ -67,6 +69,8 @@ interface UndoReport extends KeyCounts {
   overwrite: boolean;
   /** The value of `--into-db`. */
   intoDb: number | null;
+  /** The selections of other undos since the selected writes. They stay in effect for the affected keys. */
+  earlierUndos: string[];
   /** The keys that the selected writes have affected. The other counts of keys add up to this one. */
   affected: number;
   /** The ways forward for each reason in `skippedByReason`. */
@@ -130,6 +134,11 @@ export const undoWritesOperation: Operation<UndoRequest, UndoPlan, UndoResult> =
     withLease(ctx, "restore --undo", "change", () => undoWrites(ctx, request, plan), request.signal),
 };
 
+const describeFilter = (filter: WriteFilter): string =>
+  formatSelection(toWriteSelection(filter))
+    .map((word) => escapeName(word))
+    .join(" ");
+
 function createReport(
   { loaded, emptyDatabases }: UndoRequest,
   tally: UndoTally,
@@ -140,7 +149,7 @@ function createReport(
   const commands = [
     ...new Set(replay.planner.selectedWrites.list().map(({ command }) => getCommandWord(command))),
   ];
-  const context = { selection, accepted, intoDb, commands, emptyDatabases };
+  const context = { selection, accepted, intoDb, commands, flushes: replay.planner.flushes, emptyDatabases };
   return {
     from: formatArchiveTime(filter.from),
     until: formatArchiveTime(filter.until),
@@ -150,6 +159,7 @@ function createReport(
     accepted,
     overwrite: accepted.includes("restored"),
     intoDb,
+    earlierUndos: [...replay.earlierUndos.values()].map(describeFilter),
     affected,
     ...tally.describe(),
     advice: [...tally.facts].map(([reason, facts]) => ({
@@ -203,9 +213,7 @@ async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): P
   const master = requireKeyRestoreMaster(ctx, snapshot, action);
   assertNodesLoadPayloads(snapshot, loaded.release, action);
   const selection = toWriteSelection(loaded.filter);
-  const command = `restore --undo ${formatSelection(selection)
-    .map((word) => escapeName(word))
-    .join(" ")}`;
+  const command = `restore --undo ${describeFilter(loaded.filter)}`;
   const saved = new ReplacedValuesWriter(ctx, command);
   const tally = new UndoTally();
   const halfRepaired: RepairJob["halfRepaired"] = new Map();
@@ -220,6 +228,8 @@ async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): P
         await repairAllKeys(job, ctx.clock, () =>
           request.onProgress(countChanges(tally.changes), countChanges(plan)),
         );
+        // A later undo must know this selection, even if no key has needed a change.
+        if (loaded.intoDb === null) await replaceUnchangedKeys(redis, [], formatUndoMarker(loaded.filter));
         await waitForAllReplicas(redis, replicaCount);
         return null;
       } catch (error) {

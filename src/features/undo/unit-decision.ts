@@ -23,10 +23,8 @@ export function decideUnit(unit: Unit, accepted: readonly Acceptance[]): Unit[] 
       ? { ...leaveAlone(key, "renumbered"), detail: renumbered?.detail }
       : key;
   if (renumbered !== undefined) return [keys.map(renumber)];
+  // The client may have computed the new value from its half of the transfer.
+  const isWhole = listed.length === 0 && !keys.some((key) => key.state === "replaced" && key.isCoupled);
   if (accepted.includes("linked")) return keys.map((key) => [key]);
-  return [
-    listed.length === 0
-      ? keys
-      : keys.map((key) => (key.state === "pending" ? leaveAlone(key, "linked") : key)),
-  ];
+  return [isWhole ? keys : keys.map((key) => (key.state === "pending" ? leaveAlone(key, "linked") : key))];
 }

@@ -1,8 +1,9 @@
+import { FlowProducer, Queue } from "bullmq";
 import { Redis } from "ioredis";
 import { expect, it, onTestFinished } from "vitest";
 import { queryInfo } from "../../../src/redis/connection.ts";
 import { getMemoryInfo } from "../../../src/redis/info.ts";
-import { APPLICATIONS, createJobQueue } from "../../support/ledger-applications.ts";
+import { APPLICATIONS, createJobQueue, runJobs } from "../../support/ledger-applications.ts";
 import { readKey } from "../../support/read-key.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import { useUndoCluster } from "../../support/undo-cluster.ts";
@@ -58,6 +59,31 @@ it("leaves a flushed BullMQ queue with new jobs alone, and prints a command with
   expect([code, patterns]).toEqual([0, ["bull:mail:*"]]);
   await queue.check(connect(intoDb ?? 0));
   await expect(followAdvice(result, "renumbered")).rejects.toThrow(/needs an empty database/);
+});
+
+it("runs each job once after two flushes, with a custom ID, a flow, and a queue whose name is not ASCII", async () => {
+  const connection = connect(0);
+  const [mail, other] = ["почта", "заказ"].map((name) => new Queue(name, { connection })) as [Queue, Queue];
+  const flow = { name: "parent", queueName: "reports", children: [{ name: "child", queueName: mail.name }] };
+  await mail.add("first", {});
+  await other.add("other", {});
+  await new FlowProducer({ connection }).add(flow);
+  const first = await damage("FLUSHDB");
+  await mail.add("custom", {}, { jobId: "mine" });
+  // A restored job would be overwritten by the next one with its number.
+  expect(await undo(first, `bull:${mail.name}:*`)).toMatchObject({ code: 1, created: 0 });
+  const second = await damage("FLUSHDB");
+  await mail.add("last", {});
+
+  const result = await undo(`${first} ${second}`, "*");
+  const ran: string[] = [];
+  for (const db of [0, 15, 14]) {
+    if (db !== 0)
+      expect(await followAdvice(result, "renumbered", `--into-db ${db}`)).toMatchObject({ code: 0 });
+    for (const name of [mail.name, other.name, "reports"])
+      ran.push(...(await runJobs(connect(db), name, Infinity)).map((job) => job.name));
+  }
+  expect(ran.toSorted()).toEqual(["child", "custom", "first", "last", "other", "parent"]);
 });
 
 it("leaves each application's keys as its ledger has them, or lists them and leaves them unchanged", async ({

@@ -1,6 +1,6 @@
 // Each reason to leave a key alone, and its way forward.
 import { expect, it, onTestFinished } from "vitest";
-import { queryInfo } from "../../../src/redis/connection.ts";
+import { queryInfo, type RedisCommand } from "../../../src/redis/connection.ts";
 import { getMemoryInfo } from "../../../src/redis/info.ts";
 import { runVedetteSync } from "../../support/cli.ts";
 import { formatTime, getUnixTime } from "../../support/next-second.ts";
@@ -107,17 +107,80 @@ it("leaves the other keys of a later or a selected transaction alone with one of
   expect(await send("MGET a b c d")).toEqual([["99", "100", "1.5", "100"]]);
 });
 
-it("names a later flush, and undoes both flushes together", async () => {
-  await sendEach(100, (i) => `SET session:a${i} 1`);
+it("names a later flush, and brings back the keys of both flushes in either order", async () => {
+  for (const prefix of ["a", "b"]) await sendEach(100, (i) => `SET ${prefix}:old${i} 1`);
   const first = await damage("FLUSHDB");
-  await sendEach(50, (i) => `SET session:b${i} 1`);
-  const second = await damage("SET session:late 1", "FLUSHDB");
-  expect(await undo(second, "session:*", "--command", "flushdb")).toMatchObject({ code: 0, created: 51 });
-  const result = await undo(first, "session:*");
+  for (const prefix of ["a", "b"]) await sendEach(50, (i) => `SET ${prefix}:new${i} 1`);
+  const second = await damage("SET a:late 1", "FLUSHDB");
+
+  const result = await undo(first, "a:*");
   expect(result).toMatchObject({ code: 1, affected: 100, skippedByReason: { deleted: 100 } });
   expect(result.skippedKeys[0]?.write?.command).toBe("FLUSHDB");
-  expect(await followAdvice(result, "deleted")).toMatchObject({ code: 0, created: 100, unchanged: 51 });
-  expect(await countKeys("session:*")).toBe(151);
+  expect(await followAdvice(result, "deleted")).toMatchObject({ code: 0, created: 151 });
+
+  expect(await undo(second, "b:*")).toMatchObject({ code: 0, created: 50 });
+  expect(await undo(first, "b:*")).toMatchObject({ code: 0, affected: 100, created: 100 });
+  expect(await send("DBSIZE")).toEqual([301]);
+});
+
+it("keeps an earlier undo in effect although it changed nothing", async () => {
+  await send("SET price 10");
+  const first = await damage("SET price 0", "RPUSH junk x");
+  const second = await damage("SET price -1", "DEL junk");
+  expect(await undo(first, "*")).toMatchObject(NOTHING_CHANGED);
+  expect(await undo(second, "*")).toMatchObject({ code: 0, created: 0, replaced: 1 });
+  expect(await send("GET price", "EXISTS junk")).toEqual(["10", 0]);
+});
+
+it("lists the keys whose later writes look harmless, but may have depended on the damage", async () => {
+  const addJob = (data: string) =>
+    [
+      "EVAL",
+      "local id = redis.call('INCR', 'n:id') redis.call('SET', 'n:job:' .. id, ARGV[1]) redis.call('RPUSH', 'n:wait', id)",
+      0,
+      data,
+    ] satisfies RedisCommand;
+  await send(addJob("a"), addJob("b"), "MSET from 100 to 100", "SADD seen j1 j2", "RPUSH jobs j1 j2");
+  await send("RPUSH rebuilt a b", "HSET cart user 7 book 1", "XADD events 1-0 n 1");
+  const period = await damage(
+    "DEL n:id n:job:1 n:job:2 n:wait seen jobs rebuilt cart",
+    "MULTI",
+    "DECRBY from 30",
+    "INCRBY to 30",
+    "EXEC",
+    "HSET promo code 1",
+    "PEXPIRE promo 5000",
+    "XSETID events 99-0",
+  );
+  await send(addJob("c"), "SET from 65", "HSET promo code 2", "HSET cart user 7 pen 2");
+  await send(
+    "RPUSH jobs j3",
+    "MULTI",
+    "SADD seen j1",
+    "RPUSH jobs j1",
+    "EXEC",
+    "MULTI",
+    "DEL rebuilt",
+    "RPUSH rebuilt a b",
+    "EXEC",
+  );
+  await waitForExpiry("promo");
+  const result = await undo(period, "*");
+  expect(listReasons(result)).toEqual({
+    ...Object.fromEntries(["n:id", "n:job:1", "n:job:2", "n:wait"].map((key) => [key, "renumbered"])),
+    to: "linked",
+    seen: "overwritten",
+    jobs: "linked",
+    rebuilt: "overwritten",
+    promo: "overwritten",
+  });
+  const { intoDb } = await followAdvice(result, "renumbered");
+  expect(await send("HMGET cart user book pen", "XADD events 2-0 n 1")).toEqual([["7", "1", "2"], "2-0"]);
+  expect(await send(`SELECT ${intoDb}`, "LRANGE n:wait 0 -1", "MGET n:job:1 n:job:2")).toEqual([
+    "OK",
+    ["1", "2"],
+    ["a", "b"],
+  ]);
 });
 
 it("keeps an earlier undo of the same key in effect, in any order, and takes several periods", async () => {
@@ -218,9 +281,9 @@ it("offers the key restore for a part of a script, and for a flushed queue that 
 });
 
 it("prints a key restore for a key whose later writes cannot be carried over", async () => {
-  await send("SET text abc", "SADD source old");
+  await send("SET text abc", "SADD source old", "SELECT 1", "SET text other", "SELECT 0");
   const period = await damage("SET text 1", "SADD source junk");
-  await send("INCR text", "SUNIONSTORE copy source");
+  await send("INCR text", "SUNIONSTORE copy source", "SELECT 1", "SET text edited", "SELECT 0");
   const result = await undo(period, "*");
   expect(listReasons(result)).toEqual({ text: "conflict", copy: "copied" });
   expect(await followAdvice(result, "copied")).toMatchObject({
@@ -228,7 +291,12 @@ it("prints a key restore for a key whose later writes cannot be carried over", a
     skipped: 1,
   });
   expect(await followAdvice(result, "conflict", "--overwrite", "text")).toMatchObject({ code: 0 });
-  expect(await send("GET text", "SMEMBERS source")).toEqual(["abc", ["old"]]);
+  expect(await send("GET text", "SMEMBERS source", "SELECT 1", "GET text")).toEqual([
+    "abc",
+    ["old"],
+    "OK",
+    "edited",
+  ]);
 });
 
 it("deletes junk from a full master first, says what will not fit, and names a transaction that it leaves half repaired", async () => {

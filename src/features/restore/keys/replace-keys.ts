@@ -33,7 +33,7 @@ export type ReplaceResult = "replaced" | "outdated" | { error: string };
  * marker, because they can delete an expired key.
  */
 const COMPARE_AND_SET_SCRIPT = `#!lua flags=allow-oom
-local outdated, replies, isMarked = {}, {}, false
+local outdated, replies = {}, {}
 for i, key in ipairs(KEYS) do
   local group, digest, expiry = unpack(ARGV, 5 * i - 3, 5 * i - 1)
   local payload = redis.call('DUMP', key)
@@ -41,11 +41,12 @@ for i, key in ipairs(KEYS) do
     outdated[group] = true
   end
 end
+redis.call('SET', '${REPAIR_MARKER}', ARGV[1])
+redis.call('UNLINK', '${REPAIR_MARKER}')
 for i, key in ipairs(KEYS) do
   local group, _, _, payload, expiry = unpack(ARGV, 5 * i - 3, 5 * i + 1)
   replies[i] = 0
   if not outdated[group] then
-    isMarked = isMarked or (redis.call('SET', '${REPAIR_MARKER}', ARGV[1]) and redis.call('UNLINK', '${REPAIR_MARKER}'))
     local reply = payload == '' and redis.call('UNLINK', key) or redis.pcall('RESTORE', key, expiry, payload, 'ABSTTL', 'REPLACE')
     replies[i] = type(reply) == 'table' and reply.err or 1
   end

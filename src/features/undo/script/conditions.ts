@@ -56,8 +56,16 @@ function conditions.fields(key, command)
   overwrite(key, command, agreesOnEach(key, 'HGET', command, getWord(command) == 'hdel' and 1 or 2))
 end
 
+function conditions.values(key, command)
+  for i = 3, #command, 2 do
+    local value = undone(key, 'HGET', command[i])
+    if value ~= command[i + 1] and value ~= actual(key, 'HGET', command[i]) then return overwrite(key, command, false) end
+  end
+  apply(key, command)
+end
+
 function conditions.members(key, command)
-  overwrite(key, command, agreesOnEach(key, getWord(command) == 'srem' and 'SISMEMBER' or 'ZSCORE', command, 1))
+  overwrite(key, command, agreesOnEach(key, getWord(command) == 'zrem' and 'ZSCORE' or 'SISMEMBER', command, 1))
 end
 
 function conditions.scores(key, command)
@@ -69,6 +77,23 @@ function conditions.scores(key, command)
       if not tolerateOverwrite(key) then return end
       -- NX and GT must decide as they did for the client.
       undone(key, 'ZADD', score or command[i], command[i + 1])
+    end
+  end
+  apply(key, command)
+end
+
+-- A client that rebuilds a list deletes it first, which leaves no trace if it is missing. Only the first time is checked,
+-- because that reads the whole list, and a queue is often empty.
+function conditions.push(key, command)
+  if key.expiry ~= MISSING and not key.isRecreated and actual(key, 'EXISTS') == 0 then
+    key.isRecreated = true
+    local existing = {}
+    for _, element in ipairs(undone(key, 'LRANGE', 0, -1)) do existing[element] = true end
+    for i = 3, #command do
+      if existing[command[i]] then
+        if not tolerateOverwrite(key) then return end
+        undone(key, 'LREM', 1, command[i])
+      end
     end
   end
   apply(key, command)
@@ -249,7 +274,10 @@ function conditions.pending(key, command) overwrite(key, command, agrees(key, 'X
 
 local wholeKey = {}
 
-function wholeKey.replace(key) setState(key, 'replaced') end
+function wholeKey.replace(key)
+  local isReused = key.numbering and key.state == 'pending' and key.expiry ~= MISSING
+  if not isReused or tolerate(key, 'renumbered', key.numbering) then setState(key, 'replaced') end
+end
 
 function wholeKey.create(key)
   if key.state == 'pending' and (key.expiry == MISSING or tolerateOverwrite(key)) then setState(key, 'replaced') end

@@ -94,11 +94,11 @@ local function toMap(fields)
   return map
 end
 
-local function describeGroups(side, key)
-  local groups = {}
+local function describeStream(side, key)
+  local groups = {toMap(call(side, 'XINFO', 'STREAM', key.name))['last-generated-id']}
   for i, fields in ipairs(call(side, 'XINFO', 'GROUPS', key.name)) do
     local group = toMap(fields)
-    groups[i] = {group.name, group['last-delivered-id'], call(side, 'XPENDING', key.name, group.name)}
+    groups[i + 1] = {group.name, group['last-delivered-id'], call(side, 'XPENDING', key.name, group.name)}
   end
   return groups
 end
@@ -108,15 +108,15 @@ local function hasEqualElements(key, name)
   if name ~= 'string' and (not agrees(key, TYPES[name].size) or hasUnseen(key)) then return false end
   if name == 'hash' or name == 'set' then return true end
   return agrees(key, unpack(TYPES[name].read))
-    and (name ~= 'stream' or isSameReply(describeGroups(key.db, key), describeGroups(undoneDb(key), key)))
+    and (name ~= 'stream' or isSameReply(describeStream(key.db, key), describeStream(undoneDb(key), key)))
 end
 
 -- Lists a pending key, unless the operator has accepted the reason. Returns true if the key is still pending.
 local function tolerate(key, reason, detail)
   if key.state ~= 'pending' then return false end
   if ACCEPTED[reason] then return true end
-  -- If the archive's value has all of the undone one, the key is right as soon as it is gone.
-  key.isContained = key.expiry == MISSING or (agrees(key, 'PEXPIRETIME') and not hasUnseen(key))
+  -- If the archive's value has all of the undone one, and no other TTL, the key is right as soon as it is gone.
+  key.isContained = math.max(actual(key, 'PEXPIRETIME'), -1) == math.max(key.expiry, -1) and not hasUnseen(key)
   key.cause = {now, commandName, detail}
   setState(key, reason)
   return false
@@ -132,7 +132,7 @@ local function fork(db, name, isFlushed)
   local key = findKey(db, name)
   if isAffected(key) then return key end
   if key then
-    key.isRestored, key.isContained, checked[key] = nil, nil, nil
+    key.isRestored, key.isContained, key.isRecreated, checked[key] = nil, nil, nil, nil
   else
     key = {db = db, name = name, state = 'same', expiry = MISSING}
     keys[#keys + 1] = key

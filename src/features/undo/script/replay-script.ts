@@ -44,8 +44,10 @@ end)
 
 const OPERATIONS_LUA = `
 local operations = {}
--- By database: the counter that numbers the keys with a prefix.
-local counters = {}
+-- By database and prefix: a key to whose unit all keys with that prefix belong.
+local families = {}
+-- The keys that the next flush does not reach.
+local spared = {}
 
 -- Iterates over the arguments from 'first' on, which start with a database and a name for every 'step' of them.
 local function eachKey(args, first, step, last)
@@ -56,24 +58,25 @@ local function eachKey(args, first, step, last)
   end
 end
 
--- Notes that the undone value does not get a write. The kind is a SkipKind. Only earlier undos concern a foreign key.
-local function skip(db, name, kind, isFlushed)
-  local key = findKey(db, name)
-  if kind == 'earlier' and key and key.isRepaired then return key end
+-- Notes that the undone value does not get a write. The arguments have a SkipKind, and 0 if not this undo but an earlier
+-- one has selected the write. A key is foreign while it has only such writes.
+local function skip(db, name, args, isFlushed)
+  local key, kind, isOwn = findKey(db, name), args[4], args[5] == '1'
+  if not isOwn and key and key.isRepaired then return key end
   local isNew = key == nil
   key = fork(db, name, isFlushed)
-  if kind == 'earlier' and isNew then key.isForeign = true elseif kind ~= 'earlier' and key.isForeign then key.isForeign = nil end
+  if isNew and not isOwn then key.isForeign = true elseif isOwn and key.isForeign then key.isForeign = nil end
   if kind == 'partial' then tolerate(key, 'partial') end
   if kind == 'opaque' then tolerate(key, 'unknown') end
   -- A command without a rule may give an element a TTL.
   if kind ~= 'ruled' and checked[key] then checked[key] = nil end
-  if key.isContained and actual(key, 'EXISTS') == 1 then key.isContained = nil end
+  if key.isContained then key.isContained = nil end
   return key
 end
 
--- Arguments: a kind for 'skip', and keys. A selected write follows.
+-- Arguments: those of 'skip', and keys. A selected write follows.
 function operations.skip(args)
-  for db, name in eachKey(args, 5, 2) do skip(db, name, args[4]) end
+  for db, name in eachKey(args, 6, 2) do skip(db, name, args) end
 end
 
 -- Handles an undone value that has expired before a later write, or may have.
@@ -106,36 +109,50 @@ end
 -- Arguments: a condition, the number of written keys, those keys, and the sources.
 function operations.copy(args)
   local condition, last, isDamaged = args[4], 5 + 2 * args[5], false
-  for db, name in eachKey(args, last + 1, 2) do isDamaged = isDamaged or isAffected(findKey(db, name)) end
+  for db, name in eachKey(args, last + 1, 2) do
+    local source = findKey(db, name)
+    isDamaged = isDamaged or isAffected(source) and not source.isForeign
+  end
   for db, name in eachKey(args, 6, 2, last) do
     if isDamaged then giveUp(fork(db, name), condition == 'unknown' and 'unknown' or 'copied')
     elseif condition ~= 'unknown' then carryOver(findKey(db, name), condition) end
   end
 end
 
--- Arguments: the written keys of a transaction, each with the amount by which it is about to be incremented.
+local function addFamily(db, prefix, key)
+  families[db] = families[db] or {}
+  families[db][prefix] = families[db][prefix] or key
+  link(families[db][prefix], key)
+end
+
+-- Arguments: the kind of a transaction, and its written keys, each with the amount by which it increments that key.
 function operations.link(args)
-  local first, numbered = nil, {}
-  for db, name in eachKey(args, 4, 3) do
+  local first, numbered, prefixes = nil, {}, {}
+  for db, name, i in eachKey(args, 5, 3) do
     local key, number = findKey(db, name), tonumber(string.match(name, ':(%d+)$'))
     if number then numbered[number] = numbered[number] or {db = db, name = name} end
+    for position in string.gmatch(args[i + 2] == '0' and name or '', ':()') do prefixes[string.sub(name, 1, position - 1)] = true end
     if isAffected(key) then
       first = first or key
       link(first, key)
+      if args[4] == 'coupled' then key.isCoupled = true end
     end
   end
-  -- A counter that is left alone will hand out the IDs of the earlier keys again, so those belong to its unit.
-  for db, name, i in eachKey(args, 4, 3) do
+  -- A counter that is left alone will hand out the IDs of the earlier keys again, so those belong to its unit. They have
+  -- the prefix of a key that is named after its value, or the prefix that it shares with the transaction's other keys.
+  for db, name, i in eachKey(args, args[4] == 'later' and 5 or #args + 1, 3) do
     local counter, amount = findKey(db, name), math.min(args[i + 2], #args)
-    local isCounter = amount > 0 and isAffected(counter)
-    local last = isCounter and actual(counter, 'TYPE').ok == 'string' and tonumber(actual(counter, 'GET')) or 0
-    for offset = 1, isCounter and amount or 0 do
-      local found = numbered[last + offset]
-      if found and found.name ~= name then
-        local prefix, key = string.match(found.name, '^.*:'), findKey(found.db, found.name)
-        counters[found.db] = counters[found.db] or {}
-        counters[found.db][prefix] = counter
-        if key then key.numbering = prefix end
+    if amount > 0 and isAffected(counter) then
+      local ownPrefix = string.match(name, '^(.*:)%a+$')
+      if prefixes[ownPrefix] then addFamily(db, ownPrefix, counter) end
+      local last = actual(counter, 'TYPE').ok == 'string' and tonumber(actual(counter, 'GET')) or 0
+      for offset = 1, amount do
+        local found = numbered[last + offset]
+        if found and found.name ~= name then
+          local prefix, key = string.match(found.name, '^.*:'), findKey(found.db, found.name)
+          addFamily(found.db, prefix, counter)
+          if key then key.numbering = prefix end
+        end
       end
     end
   end
@@ -157,22 +174,31 @@ function operations.repair(args)
   end
 end
 
--- Arguments: a database; a kind for 'skip'; the number of patterns that select the flush, and those; and the names for
--- which an earlier undo has selected it. Flushes the database.
+local function scan(db, pattern, visit)
+  local cursor = '0'
+  repeat
+    local found = call(db, 'SCAN', cursor, 'MATCH', pattern, 'COUNT', 1000)
+    cursor = found[1]
+    for _, name in ipairs(found[2]) do visit(name) end
+  until cursor == '0'
+end
+
+-- Arguments: those of 'skip', a database, and the patterns for which the next flush is selected.
+function operations.spare(args)
+  local db = tonumber(args[6])
+  for i = 7, #args do
+    scan(db, args[i], function(name) skip(db, name, args, args[4] ~= 'partial') end)
+    if args[5] == '0' then scan(db + DATABASE_COUNT, args[i], function(name) spared[name] = true end) end
+  end
+end
+
+-- Arguments: a database, and 1 if no undone value gets the flush. Flushes the database.
 function operations.flush(args)
-  local db, last, spared = tonumber(args[4]), 6 + args[6], {}
-  for i = last + 1, #args do spared[skip(db, args[i], 'earlier')] = true end
-  for i = 7, last do
-    local cursor = '0'
-    repeat
-      local found = call(db, 'SCAN', cursor, 'MATCH', args[i], 'COUNT', 1000)
-      cursor = found[1]
-      for _, name in ipairs(found[2]) do skip(db, name, args[5], args[5] ~= 'partial') end
-    until cursor == '0'
+  local db = tonumber(args[4])
+  for name, id in pairs(args[5] == '0' and ids[db] or {}) do
+    if isAffected(keys[id]) and not spared[name] then wholeKey.delete(keys[id]) end
   end
-  for _, id in pairs(last == 6 and not IS_COPY and ids[db] or {}) do
-    if isAffected(keys[id]) and not spared[keys[id]] then wholeKey.delete(keys[id]) end
-  end
+  spared = {}
   call(db, 'FLUSHDB')
 end
 
@@ -205,18 +231,27 @@ local function describeState(key)
   elseif isListed(key) and (key.isContained or hasExpired(key, now)) and not IS_COPY and actual(key, 'EXISTS') == 0 then
     setState(key, 'same')
   end
-  if not isAffected(key) then return {id, key.db, key.name, key.state} end
+  if not isAffected(key) then return {id, key.db, key.name, key.state, key.isCoupled and 1 or 0} end
   return {id, key.db, key.name, key.state, actual(key, 'PEXPIRETIME'), unpack(key.cause)}
 end
 
--- Links numbered keys to their counters. Returns the highest ID, and the number of keys that this undo is about.
+-- A job of a BullMQ flow waits for jobs in other queues, so those queues can only run in the same database.
+local function linkFlow(key)
+  local prefix = string.match(key.name, '^(.*:)[^:]+:dependencies$')
+  if not prefix or key.state ~= 'pending' or undone(key, 'TYPE').ok ~= 'set' then return end
+  addFamily(key.db, prefix, key)
+  for _, child in ipairs(undone(key, 'SMEMBERS')) do addFamily(key.db, string.match(child, '^.*:') or prefix, key) end
+end
+
+-- Links each family of keys. Returns the highest ID, and the number of keys that this undo is about.
 function operations.count()
   local count = 0
+  for _, key in ipairs(next(families) and keys or {}) do linkFlow(key) end
   for _, key in ipairs(keys) do
     if not key.isForeign then count = count + 1 end
-    for position in string.gmatch(counters[key.db] and isAffected(key) and key.name or '', ':()') do
-      local counter = counters[key.db][string.sub(key.name, 1, position - 1)]
-      if counter then link(counter, key) end
+    for position in string.gmatch(families[key.db] and isAffected(key) and key.name or '', ':()') do
+      local member = families[key.db][string.sub(key.name, 1, position - 1)]
+      if member then link(member, key) end
     end
   end
   return {#keys, count}
