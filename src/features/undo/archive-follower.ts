@@ -143,5 +143,5 @@ function adviseOnKeyRestore(chains: readonly ArchiveChain[], filter: WriteFilter
     filter,
     findAofChainsCoveringTime(chains, before).length > 0 ? before : null,
   );
-  return advise`run ${restore} to copy the missing keys back; --overwrite also replaces the changed keys, without their later writes`;
+  return advise`run ${restore} to copy the missing keys back, with --before-flush after a flush; --overwrite also replaces the changed keys, without their later writes`;
 }

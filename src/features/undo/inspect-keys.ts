@@ -1,8 +1,9 @@
 import { BATCH_KEYS } from "../restore/keys/key-batches.ts";
+import { isCopied, listGenerations } from "./generations.ts";
 import type { LoadedReplay } from "./replay.ts";
 import type { SkipReason } from "./skip-reasons.ts";
 import type { TrackedKey, Unit } from "./tracked-keys.ts";
-import { decideUnit } from "./unit-decision.ts";
+import { decideUnit, settle } from "./unit-decision.ts";
 
 type StateReply = [
   id: number,
@@ -41,7 +42,17 @@ export async function* inspectUnits(
   loaded: LoadedReplay,
   ids: IteratorObject<number>,
 ): AsyncGenerator<Unit[]> {
-  const { replay, scratch, accepted } = loaded;
+  const { replay, scratch, accepted, filter, intoDb } = loaded;
+  const { flushes, history } = replay.planner;
+  const hasCopies = (key: TrackedKey): boolean =>
+    listGenerations(filter.periods, flushes, key.db).every((each) => isCopied(history.copies, each, key));
+  // A second copy would run the same jobs again.
+  const isRepeated = (key: TrackedKey): boolean =>
+    intoDb !== null && !accepted.includes("undone") && hasCopies(key);
+  const parse = (reply: StateReply): TrackedKey => {
+    const key = parseState(reply);
+    return isRepeated(key) ? settle(key, "same") : key;
+  };
   const pass = ++lastPass;
   for (;;) {
     const batch = Array.from({ length: BATCH_KEYS }, () => ids.next().value).filter(
@@ -49,7 +60,7 @@ export async function* inspectUnits(
     );
     if (batch.length === 0) return;
     const units = await replay.call<StateReply[][]>(scratch, "inspect", [pass, ...batch]);
-    yield units.flatMap((unit) => decideUnit(unit.map(parseState), accepted));
+    yield units.flatMap((unit) => decideUnit(unit.map(parse), accepted, hasCopies));
   }
 }
 

@@ -1,11 +1,12 @@
 import prettyMs from "pretty-ms";
 import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { formatBytes, pluralize } from "../../base/units.ts";
 import { shortenName } from "../../base/untrusted-names.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderPrefixCounts } from "../restore/keys/key-prefixes.ts";
 import { renderSavedValues, STOP_ADVICE } from "../restore/keys/render-key-restore.ts";
-import { SKIP_REASONS } from "./skip-reasons.ts";
+import { ACCEPTANCES, SKIP_REASONS } from "./skip-reasons.ts";
 import { countChanges, type SkippedKey } from "./undo-tally.ts";
 import { isUndoIncomplete, type UndoPlan, type UndoResult } from "./undo-writes.ts";
 
@@ -51,8 +52,12 @@ export function renderUndoPlan(plan: UndoPlan, colors: Colors): string {
             `${pluralize(plan.repeated, "key")} with several selected writes, of which one may be legitimate:`,
           ),
           ...renderKeys(plan.repeatedKeys, plan.repeated, "  "),
+          `  to see a key's writes, run ${formatAdvice(vedette`backup writes --since ${plan.from} --until ${plan.until} --keys KEY --list --values`)}`,
         ]),
-    ...plan.earlierUndos.map((selection) => `The earlier undo of ${selection} stays in effect.`),
+    ...plan.earlierUndos.map(
+      (selection) =>
+        `The earlier undo of ${selection} stays in effect. To ${ACCEPTANCES.undone}, add --accept undone.`,
+    ),
     intoDb === null
       ? `They have affected ${pluralize(plan.affected, "key")}. Without them, but with all other writes:`
       : `They have affected ${pluralize(plan.affected, "key")}. Database ${intoDb} gets the values from just before, and no other one changes:`,
@@ -103,7 +108,9 @@ export function renderUndoResult(result: UndoResult, colors: Colors): string {
       : [
           colors.red(`stopped: ${stopped.message}`),
           `to change the remaining keys, ${formatAdvice(STOP_ADVICE[stopped.cause])}: ${result.repeat}`,
-          ...(intoDb === null ? [] : ["it needs another empty database in --into-db"]),
+          ...(intoDb === null || result.created === 0
+            ? []
+            : ["give it another empty database, and run no worker on this one"]),
         ]),
     "",
   ].join("\n");
@@ -117,7 +124,12 @@ function renderCounts(report: UndoPlan | UndoResult, words: typeof PLAN_WORDS, c
     ...line(report.created, words.created),
     ...line(report.replaced, words.replaced),
     ...line(report.deleted, words.deleted),
-    ...line(report.unchanged, report.intoDb === null ? "already right" : "without an earlier value"),
+    ...line(
+      report.unchanged,
+      report.intoDb === null
+        ? "already right"
+        : "copied before (--accept undone copies them again), or without an earlier value",
+    ),
     ...line(report.replacedByClients, "replaced by clients since, and kept:"),
     ...renderPrefixCounts(report.replacedByClientsPrefixes, "    "),
     ...advice.flatMap(({ reason, steps }) => {

@@ -63,7 +63,7 @@ export function renderWriteCounts({ from, until, groups }: WriteCountsJson, colo
               ]
             : []),
           "",
-          `To preview the data without such writes, run ${formatAdvice(vedette`restore --undo PERIOD --keys PATTERN --dry-run`)}.`,
+          `To preview the data without such writes, run ${formatAdvice(vedette`restore --undo PERIOD --keys PATTERN --command COMMAND --dry-run`)}.`,
         ]),
   ].join("\n");
 }

@@ -3,7 +3,7 @@ import { comparePayloads } from "../restore/keys/compare-values.ts";
 import { BATCH_BYTES, getReadableBytes, groupBySize } from "../restore/keys/key-batches.ts";
 import { MAX_KEY_BYTES } from "../restore/keys/memory-policy.ts";
 import { countRoom, waitForOneReplica } from "../restore/keys/pace-copy.ts";
-import { replaceUnchangedKeys, type Replacement } from "../restore/keys/replace-keys.ts";
+import { replaceUnchangedKeys, type Replacement, type ReplaceResult } from "../restore/keys/replace-keys.ts";
 import { readMasterValues, type ReplacedValuesWriter } from "../restore/keys/replaced-values.ts";
 import { formatUndoMarker } from "./earlier-undos.ts";
 import type { LoadedReplay } from "./replay.ts";
@@ -157,33 +157,34 @@ async function takeFittingParts(
 }
 
 async function replaceParts(job: RepairJob, db: number, parts: readonly PreparedPart[]): Promise<void> {
-  const { replay, scratch, master, tally, halfRepaired, intoDb } = job;
+  const { replay, scratch, master, saved, tally, halfRepaired, intoDb } = job;
   if (parts.length === 0) return;
-  await job.saved.save(
-    db,
-    parts.flatMap(({ keys }) => keys.map(({ current }) => current)),
-  );
   const noteStarted = (units: readonly Unit<PendingKey>[]): void => {
     for (const unit of new Set(units))
       for (const key of unit) if (!tally.has(key)) halfRepaired.set(key.id, key);
   };
+  const sent = parts.flatMap(({ unit, keys }) => keys.map(({ key }) => ({ unit, key })));
+  let repaired: typeof sent = [];
+  const countResults = (results: readonly ReplaceResult[]): void => {
+    repaired = sent.filter((_, index) => results[index] === "replaced");
+    for (const { key } of repaired) tally.add(key);
+    noteStarted(repaired.filter(({ key }) => !halfRepaired.delete(key.id)).map(({ unit }) => unit));
+    for (const [index, { key }] of sent.entries())
+      if (results[index] === "outdated") postpone(job, [key], "changing");
+      else if (results[index] !== "replaced") tally.add(leaveAlone(key, "rejected"));
+  };
   const marker = intoDb === null ? formatUndoMarker(job.filter) : "";
-  const replies = await replaceUnchangedKeys(
-    master,
-    parts.map(({ keys }) => keys),
-    marker,
-  ).catch((error: unknown) => {
+  try {
+    await replaceUnchangedKeys(
+      { master, saved, db, marker },
+      parts.map(({ keys }) => keys),
+      countResults,
+    );
+  } catch (error) {
     // The master may have run the script.
     noteStarted(parts.filter(({ unit, keys }) => unit.length > keys.length).map(({ unit }) => unit));
     throw error;
-  });
-  const results = parts.flatMap(({ unit, keys }) => keys.map(({ key }) => ({ unit, key })));
-  const repaired = results.filter((_, index) => replies[index] === "replaced");
-  for (const { key } of repaired) tally.add(key);
-  noteStarted(repaired.filter(({ key }) => !halfRepaired.delete(key.id)).map(({ unit }) => unit));
-  for (const [index, { key }] of results.entries())
-    if (replies[index] === "outdated") postpone(job, [key], "changing");
-    else if (replies[index] !== "replaced") tally.add(leaveAlone(key, "rejected"));
+  }
   await replay.call(
     scratch,
     "finish",

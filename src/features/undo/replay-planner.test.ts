@@ -24,6 +24,7 @@ function plan(selected: string[], later: string[], maxKeys = 10): string[] {
   const planner = new ReplayPlanner({
     filter,
     earlierUndos: new Map(),
+    replacedUndos: new Set(),
     databaseCount: 16,
     isCopy: false,
     refusal,

@@ -12,7 +12,8 @@ import {
   type KeyRef,
 } from "./archived-writes.ts";
 import { hasCarryOverRule, planCarryOver } from "./carry-over.ts";
-import { formatUndoMarker, parseUndoMarker, selectsRepairs, type EarlierUndos } from "./earlier-undos.ts";
+import { formatUndoMarker, selectsRepairs, UndoHistory, type EarlierUndos } from "./earlier-undos.ts";
+import type { Flush } from "./generations.ts";
 import { WriteCounter } from "./write-counter.ts";
 import { matchesDatabase, matchesKey, matchesTimeAndCommand, type WriteFilter } from "./write-filter.ts";
 
@@ -37,6 +38,8 @@ export interface PlannerOptions {
   filter: WriteFilter;
   earlierUndos: EarlierUndos;
   databaseCount: number;
+  /** The markers of undos whose repairs do not count, because this one or another has corrected them. */
+  replacedUndos: ReadonlySet<string>;
   /** True to carry no later write over. */
   isCopy: boolean;
   refusal: { action: string; next: Advice };
@@ -68,8 +71,8 @@ export class ReplayPlanner {
   private readonly trackedKeys = new Map<string, number>();
   private readonly flushedDatabases = new Set<number>();
   /** The selected flushes. */
-  readonly flushes: Pick<ArchivedWrite, "name" | "db" | "time">[] = [];
-  private readonly markers = new Set<string>();
+  readonly flushes: Flush[] = [];
+  readonly history = new UndoHistory();
   private readonly filters: readonly WriteFilter[];
   private readonly from: number;
   private readonly marker: string;
@@ -83,19 +86,17 @@ export class ReplayPlanner {
 
   /** Notes that an undo or a key restore has run. */
   noteMarker(marker: string): void {
-    if (this.isTracking && !this.options.isCopy && marker !== this.marker) this.markers.add(marker);
+    if (this.isTracking) this.history.note(marker);
   }
 
-  /** Returns the other undos that may concern the tracked keys, including those that were known from the start. */
+  /** Returns the other undos that may concern the tracked keys. */
   listEarlierUndos(): EarlierUndos {
     const concerns = (filter: WriteFilter): boolean =>
       this.flushedDatabases.size > 0 ||
       this.trackedKeys.keys().some((id) => matchesKey(filter, parseKeyId(id)));
-    const found = [...this.markers].flatMap((marker) => {
-      const filter = parseUndoMarker(marker);
-      return filter !== null && concerns(filter) ? [[marker, filter] as const] : [];
-    });
-    return new Map([...this.options.earlierUndos, ...found]);
+    return new Map(
+      this.history.undos.entries().filter(([marker, filter]) => marker !== this.marker && concerns(filter)),
+    );
   }
 
   /**
@@ -214,12 +215,9 @@ export class ReplayPlanner {
     if (!keys.some((key) => this.isTracked(key))) return false;
     if (write.marker === null) this.planLaterWrite(write, stays, isLinked, sink);
     else {
-      const author =
-        write.marker === this.marker
-          ? "own"
-          : this.options.earlierUndos.has(write.marker)
-            ? "earlier"
-            : "other";
+      const { earlierUndos, replacedUndos } = this.options;
+      const isKnown = earlierUndos.has(write.marker) || replacedUndos.has(write.marker);
+      const author = write.marker === this.marker ? "own" : isKnown ? "earlier" : "other";
       for (const { db, name } of written) sink.call(toCall("repair", write, [author, db, name]));
     }
     return true;

@@ -18,8 +18,8 @@ import { sendBatch, sendBatchOrThrow } from "../restore/keys/key-batches.ts";
 import { checkRdbIntegrity } from "../restore/prepare-restore-source.ts";
 import { ArchiveFollower, type ArchiveRequest } from "./archive-follower.ts";
 import { createWriteScanner, getCommandWord, type ArchivedWrite } from "./archived-writes.ts";
-import { formatUndoMarker, type EarlierUndos } from "./earlier-undos.ts";
-import { ReplayPlanner, type ReplaySink, type ScriptCall } from "./replay-planner.ts";
+import { formatUndoMarker } from "./earlier-undos.ts";
+import { ReplayPlanner, type PlannerOptions, type ReplaySink, type ScriptCall } from "./replay-planner.ts";
 import { renderReplayScript, REPLAY_FUNCTION } from "./script/replay-script.ts";
 import type { Acceptance } from "./skip-reasons.ts";
 
@@ -38,6 +38,8 @@ const REPLAY_COMMANDS = ["EVAL", "FCALL", "CONFIG", "COMMAND", "MEMORY"];
 /** The default of Redis. The archive can be older than a lower setting. */
 const MIN_DATABASE_COUNT = 16;
 
+type OtherUndos = Pick<PlannerOptions, "earlierUndos" | "replacedUndos">;
+
 /** The archive in a temporary server, replayed both with and without the selected writes. */
 export class Replay {
   /** The temporary server's database for the values that it compares. Each of the cluster's has a second one before it. */
@@ -53,7 +55,7 @@ export class Replay {
   constructor(
     private readonly request: ReplayRequest,
     readonly follower: ArchiveFollower,
-    readonly earlierUndos: EarlierUndos,
+    readonly others: OtherUndos,
   ) {
     const { ctx, filter, action, table, accepted, intoDb } = request;
     const databaseCount = Math.max(MIN_DATABASE_COUNT, getDatabaseCount(ctx.topology.redis.nodes[0]));
@@ -62,7 +64,7 @@ export class Replay {
     this.workDb = 2 * databaseCount;
     this.script = renderReplayScript({ databaseCount, accepted, isCopy });
     const refusal = { action, next: follower.alternative };
-    this.planner = new ReplayPlanner({ filter, earlierUndos, databaseCount, isCopy, refusal });
+    this.planner = new ReplayPlanner({ filter, ...others, databaseCount, isCopy, refusal });
     this.scanner = createWriteScanner(
       table,
       (writes) => {
@@ -175,7 +177,10 @@ export async function withReplay<T>(
 ): Promise<T> {
   const { ctx, dir, action, signal, filter } = request;
   const aof = await createAofDirectory(dir);
-  const replay = await writeReplayAof(request, aof.increment, new Map());
+  const replay = await writeReplayAof(request, aof.increment, {
+    earlierUndos: new Map(),
+    replacedUndos: new Set(),
+  });
   const { follower } = replay;
   if (replay.planner.selectedWrites.list().length === 0)
     throw createRefusalError(
@@ -216,18 +221,20 @@ export async function withReplay<T>(
 }
 
 /** Writes the replay's AOF. Starts again if the archive shows another undo of the same keys, whose writes must stay undone. */
-async function writeReplayAof(
-  request: ReplayRequest,
-  path: string,
-  earlierUndos: EarlierUndos,
-): Promise<Replay> {
+async function writeReplayAof(request: ReplayRequest, path: string, others: OtherUndos): Promise<Replay> {
   const { dir, action, filter } = request;
-  const from = Math.min(filter.from, ...earlierUndos.values().map((each) => each.from));
+  const from = Math.min(filter.from, ...others.earlierUndos.values().map((each) => each.from));
   const follower = await ArchiveFollower.open({ ...request, filter: { ...filter, from } });
-  const replay = new Replay(request, follower, earlierUndos);
+  const replay = new Replay(request, follower, others);
   request.onPhase("reading");
   await assertLocalFreeSpace(dir, follower.firstChain.base.plainBytes + follower.commandBytes, action);
   await writeStreamToFile(replay.encodeAof(), path);
-  const found = replay.planner.listEarlierUndos();
-  return found.size > earlierUndos.size ? writeReplayAof(request, path, found) : replay;
+  if (request.intoDb !== null) return replay;
+  const [found, { replaced }] = [replay.planner.listEarlierUndos(), replay.planner.history];
+  const next: OtherUndos = request.accepted.includes("undone")
+    ? { earlierUndos: new Map(), replacedUndos: replaced.union(found) }
+    : { earlierUndos: found, replacedUndos: replaced };
+  const count = ({ earlierUndos, replacedUndos }: OtherUndos): number =>
+    earlierUndos.size + replacedUndos.size;
+  return count(next) > count(others) ? writeReplayAof(request, path, next) : replay;
 }

@@ -27,13 +27,13 @@ export const SKIP_REASONS = {
 
 export type SkipReason = keyof typeof SKIP_REASONS;
 
-/** The values of `--accept`, and what each one does. `unseen` is the second way to resolve `deleted`. */
+/** The values of `--accept`, and what each one does. `unseen` is the second way to resolve `deleted`, and `undone` is no reason either. */
 export const ACCEPTANCES = {
   partial: "undo only the selected part",
   overwritten: "let the later writes win, even if they were computed from the damaged data",
   consumed: "put back every element that no client has received",
   undelivered: "put those entries back as pending ones, which a consumer gets with XAUTOCLAIM",
-  renumbered: "merge the old and the new keys",
+  renumbered: "keep the current keys",
   deleted: "let the deletions win",
   unseen: "bring back what those clients never saw, as for a queue",
   expired: "bring them back",
@@ -41,6 +41,7 @@ export const ACCEPTANCES = {
   conflict: "keep the current values",
   copied: "keep the current values",
   restored: "disregard that key restore",
+  undone: "correct the earlier undos instead, so that only this selection is undone",
   unknown:
     "repeat the commands and copy the values unchecked, which can lose settings such as compaction rules",
   linked: "repair them separately",

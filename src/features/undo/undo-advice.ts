@@ -4,10 +4,10 @@ import { pluralize } from "../../base/units.ts";
 import { matchesKeyPattern } from "../../redis/key-pattern.ts";
 import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { formatKeyOptions } from "../restore/keys/key-options.ts";
-import type { ArchivedWrite } from "./archived-writes.ts";
+import { isCopied, listGenerations, type Flush } from "./generations.ts";
 import { ACCEPTANCES, type Acceptance, type SkipReason } from "./skip-reasons.ts";
 import type { ReasonFacts } from "./undo-tally.ts";
-import { formatSelection, type WriteSelection } from "./write-filter.ts";
+import { formatSelection, type WriteFilter, type WriteSelection } from "./write-filter.ts";
 
 export interface AdviceContext {
   selection: WriteSelection;
@@ -16,7 +16,9 @@ export interface AdviceContext {
   /** The lowercase names of the selected writes' commands. */
   commands: readonly string[];
   /** The selected flushes. */
-  flushes: readonly Pick<ArchivedWrite, "name" | "db" | "time">[];
+  flushes: readonly Flush[];
+  /** The filters of the completed `--into-db` copies. */
+  copies: readonly WriteFilter[];
   /** The master's databases that have no keys. */
   emptyDatabases: readonly number[];
 }
@@ -59,7 +61,7 @@ export function adviseOnReason(context: AdviceContext, reason: SkipReason, facts
     case "deleted":
       return [...adviseOnFlushes(context, facts), accept(reason), accept("unseen")];
     case "renumbered":
-      return adviseOnNumberings(context, facts);
+      return [...adviseOnNumberings(context, facts), accept(reason)];
     case "conflict":
     case "copied":
       return [accept(reason), overwrite];
@@ -122,17 +124,20 @@ function adviseOnFlushes(context: AdviceContext, { flushes }: ReasonFacts): Advi
   return [advise`if the later flush was a mistake too, run ${formatUndo({ ...context, selection })}`];
 }
 
-/** Each flush, or else each period, has ended another generation of jobs. Selecting only the deletions keeps the jobs that were added just before. */
+/** Selecting only the deletions keeps the jobs that were added just before. */
 function adviseOnNumberings(context: AdviceContext, { databases }: ReasonFacts): Advice[] {
   const deletions = context.commands.filter((name) => name === "del" || name === "unlink");
   const selections = [...databases].flatMap(([db, patterns]) => {
-    const flushes = context.flushes.filter((flush) => flush.name === "flushall" || flush.db === db);
     const commands = deletions.length > 0 ? deletions : context.selection.commands;
-    const generations =
-      flushes.length > 0
-        ? flushes.map(({ name, time }) => ({ periods: [{ from: time, until: time }], commands: [name] }))
-        : context.selection.periods.map((period) => ({ periods: [period], commands }));
-    return generations.map((generation) => ({ ...generation, patterns: [...patterns], databases: [db] }));
+    const examples = [...patterns].map((pattern) => ({ db, name: Buffer.from(pattern) }));
+    return listGenerations(context.selection.periods, context.flushes, db)
+      .filter((generation) => !examples.every((key) => isCopied(context.copies, generation, key)))
+      .map(({ flush, ...period }) => ({
+        periods: [period],
+        commands: flush === null ? commands : [flush],
+        patterns: [...patterns],
+        databases: [db],
+      }));
   });
   const targets = context.emptyDatabases.filter((db) => !databases.has(db));
   return selections.map((selection, index) => {

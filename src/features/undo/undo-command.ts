@@ -66,7 +66,7 @@ export async function runUndoCommand(invocation: Invocation): Promise<number> {
   const emptyDatabases = await listEmptyDatabases(ctx, master);
   if (intoDb !== null && !emptyDatabases.includes(intoDb))
     throw createRefusalError(
-      `${action}: --into-db needs an empty database, so that no job is copied twice, and ${intoDb} has keys or does not exist`,
+      `${action}: --into-db needs an empty database, so that it overwrites nothing, and ${intoDb} has keys or does not exist`,
       `pass one of the empty databases: ${emptyDatabases.join(", ") || "there is none"}`,
     );
   assertScriptCommands(ctx.topology, action);

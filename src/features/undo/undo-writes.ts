@@ -19,7 +19,7 @@ import {
   waitForAllReplicas,
   type CopyStop,
 } from "../restore/keys/pace-copy.ts";
-import { replaceUnchangedKeys } from "../restore/keys/replace-keys.ts";
+import { writeMarker } from "../restore/keys/replace-keys.ts";
 import { ReplacedValuesWriter, type SavedValues } from "../restore/keys/replaced-values.ts";
 import {
   assertNodesLoadPayloads,
@@ -149,7 +149,15 @@ function createReport(
   const commands = [
     ...new Set(replay.planner.selectedWrites.list().map(({ command }) => getCommandWord(command))),
   ];
-  const context = { selection, accepted, intoDb, commands, flushes: replay.planner.flushes, emptyDatabases };
+  const context = {
+    selection,
+    accepted,
+    intoDb,
+    commands,
+    flushes: replay.planner.flushes,
+    copies: replay.planner.history.copies,
+    emptyDatabases,
+  };
   return {
     from: formatArchiveTime(filter.from),
     until: formatArchiveTime(filter.until),
@@ -159,7 +167,7 @@ function createReport(
     accepted,
     overwrite: accepted.includes("restored"),
     intoDb,
-    earlierUndos: [...replay.earlierUndos.values()].map(describeFilter),
+    earlierUndos: [...replay.others.earlierUndos.values()].map(describeFilter),
     affected,
     ...tally.describe(),
     advice: [...tally.facts].map(([reason, facts]) => ({
@@ -229,7 +237,8 @@ async function undoWrites(ctx: Context, request: UndoRequest, plan: UndoPlan): P
           request.onProgress(countChanges(tally.changes), countChanges(plan)),
         );
         // A later undo must know this selection, even if no key has needed a change.
-        if (loaded.intoDb === null) await replaceUnchangedKeys(redis, [], formatUndoMarker(loaded.filter));
+        const end = { intoDb: loaded.intoDb, replaces: [...loaded.replay.others.replacedUndos] };
+        await writeMarker(redis, formatUndoMarker(loaded.filter, end));
         await waitForAllReplicas(redis, replicaCount);
         return null;
       } catch (error) {

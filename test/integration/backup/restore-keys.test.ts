@@ -398,6 +398,7 @@ it("saves or keeps every write that a client makes during --overwrite", async ()
   await writer;
   const { overwritten, savedValues } = result as Partial<KeyRestoreResult>;
   expect(overwritten).toBeGreaterThan(0);
+  expect(savedValues?.keys).toBe(overwritten);
   const live = (await redis.call("SUNION", ...keys)) as string[];
   const saved = runVedetteSync(
     getCluster().dir,

@@ -59,6 +59,8 @@ it("leaves a flushed BullMQ queue with new jobs alone, and prints a command with
   expect([code, patterns]).toEqual([0, ["bull:mail:*"]]);
   await queue.check(connect(intoDb ?? 0));
   await expect(followAdvice(result, "renumbered")).rejects.toThrow(/needs an empty database/);
+  expect(await undo(period, "bull:*", "--db", "0", "--into-db", "9")).toMatchObject({ code: 0, created: 0 });
+  expect(await undo(period, "*")).toMatchObject({ code: 0, created: 0, replaced: 0 });
 });
 
 it("runs each job once after two flushes, with a custom ID, a flow, and a queue whose name is not ASCII", async () => {

@@ -132,6 +132,24 @@ it("keeps an earlier undo in effect although it changed nothing", async () => {
   expect(await send("GET price", "EXISTS junk")).toEqual(["10", 0]);
 });
 
+it("corrects an undo that has selected good writes too, and does not bring that one back", async () => {
+  await send("HSET cart book 1");
+  const period = await damage("HSET cart pen 2", "RPUSH jobs a", "FLUSHDB");
+  expect(await undo(period, "*")).toMatchObject({ code: 0, created: 1 });
+  const narrower = ["--command", "flushdb"];
+  expect(await undo(period, "*", ...narrower)).toMatchObject({
+    ...NOTHING_CHANGED,
+    earlierUndos: [`${period} --keys *`],
+  });
+  expect(await undo(period, "*", ...narrower, "--accept", "undone")).toMatchObject({
+    code: 0,
+    created: 1,
+    replaced: 1,
+  });
+  expect(await undo(period, "c*", ...narrower)).toMatchObject(NOTHING_CHANGED);
+  expect(await send("HGETALL cart", "LRANGE jobs 0 -1")).toEqual([["book", "1", "pen", "2"], ["a"]]);
+});
+
 it("lists the keys whose later writes look harmless, but may have depended on the damage", async () => {
   const addJob = (data: string) =>
     [

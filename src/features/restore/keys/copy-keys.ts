@@ -178,16 +178,17 @@ async function overwriteKeys(target: BatchTarget, keys: readonly DumpedKey[]): P
       pending.map(({ name }) => name),
       MAX_KEY_BYTES,
     );
-    await job.saved.save(db, values);
     const groups = pending.map((key, index) =>
       values.slice(index, index + 1).map((current) => ({ ...key, current })),
     );
-    const results = await replaceUnchangedKeys(master, groups, "");
-    pending = pending.filter(({ name }, index) => {
-      const result = results[index];
-      if (result === "replaced") countKeys(outcome, "overwritten");
-      else if (typeof result === "object") recordFailure(target, name, result.error);
-      return result === "outdated";
+    const attempted = pending;
+    await replaceUnchangedKeys({ master, saved: job.saved, db, marker: "" }, groups, (results) => {
+      pending = attempted.filter(({ name }, index) => {
+        const result = results[index];
+        if (result === "replaced") countKeys(outcome, "overwritten");
+        else if (typeof result === "object") recordFailure(target, name, result.error);
+        return result === "outdated";
+      });
     });
   }
   for (const { name } of pending)

@@ -5,7 +5,7 @@ import { advise, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 import { sendBatchOrThrow } from "./key-batches.ts";
-import type { KeyValue } from "./replaced-values.ts";
+import type { KeyValue, ReplacedValuesWriter } from "./replaced-values.ts";
 
 /**
  * Each transaction that repairs keys first sets this key and deletes it again, so no client can read it. In the archive,
@@ -69,13 +69,38 @@ export function assertScriptCommands({ redis }: Topology, action: string): void 
 }
 
 /**
- * Replaces keys in the master's selected database in one atomic step. A group is replaced only if all of its keys still
- * have their `current` value, which the caller must have saved.
+ * Saves the `current` values of keys in the master's selected database, and then replaces them in one atomic step. A group
+ * is replaced only if all of its keys still have those values.
  *
  * @param marker the value of `REPAIR_MARKER`
- * @returns the result for each key, in order
+ * @param onResults gets the result for each key, in order, as soon as the master has replied
  */
 export async function replaceUnchangedKeys(
+  {
+    master,
+    saved,
+    db,
+    marker,
+  }: { master: RedisConnection; saved: ReplacedValuesWriter; db: number; marker: string },
+  groups: readonly (readonly Replacement[])[],
+  onResults: (results: ReplaceResult[]) => void,
+): Promise<void> {
+  const values = groups.flat().map(({ current }) => current);
+  await saved.save(db, values);
+  const results = await compareAndSet(master, groups, marker);
+  onResults(results);
+  await saved.withdraw(
+    db,
+    values.filter((_, index) => results[index] !== "replaced"),
+  );
+}
+
+/** Writes only a marker into the archive. */
+export async function writeMarker(master: RedisConnection, marker: string): Promise<void> {
+  await compareAndSet(master, [], marker);
+}
+
+async function compareAndSet(
   master: RedisConnection,
   groups: readonly (readonly Replacement[])[],
   marker: string,

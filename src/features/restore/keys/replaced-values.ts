@@ -82,6 +82,20 @@ export class ReplacedValuesWriter {
         ? []
         : [["RESTORE", name, String(Math.max(0, expiresAt)), payload, "ABSTTL", "REPLACE"]],
     );
+    await this.append(db, commands, commands.length);
+  }
+
+  /** Withdraws saved values that have not been replaced after all. Bringing them back would discard a client's write. */
+  async withdraw(db: number, values: readonly KeyValue[]): Promise<void> {
+    const commands = values.flatMap(({ name, payload }) => (payload === null ? [] : [["UNLINK", name]]));
+    await this.append(db, commands, -commands.length);
+  }
+
+  private async append(
+    db: number,
+    commands: readonly (string | Buffer)[][],
+    addedKeys: number,
+  ): Promise<void> {
     if (commands.length === 0) return;
     const { store } = this.ctx.runtime;
     const content = Buffer.concat([["SELECT", String(db)], ...commands].map(encodeRespCommand));
@@ -91,7 +105,7 @@ export class ReplacedValuesWriter {
     const { keys, bytes, parts } = entry;
     const extended = {
       ...entry,
-      keys: keys + commands.length,
+      keys: keys + addedKeys,
       bytes: bytes + content.length,
       parts: parts + 1,
     };
@@ -101,7 +115,7 @@ export class ReplacedValuesWriter {
 
   /** Returns null if no value has been saved. */
   describe(): SavedValues | null {
-    return this.entry === null || this.entry.parts === 0 ? null : toSavedValues(this.entry);
+    return this.entry === null || this.entry.keys === 0 ? null : toSavedValues(this.entry);
   }
 
   /** Returns a clause for the history, or an empty string if no value has been saved. */
@@ -133,7 +147,7 @@ export class ReplacedValuesWriter {
   }
 }
 
-/** Writes saved values into `dir` as an AOF directory, and returns its path. A key that was saved twice has its later value. */
+/** Writes saved values into `dir` as an AOF directory, and returns its path. */
 export async function fetchReplacedValues(
   { runtime: { store } }: Context,
   id: string,

@@ -30,7 +30,7 @@ end
 -- Strings, hashes, sets and sorted sets
 
 local function tolerateOverwrite(key)
-  return (not key.numbering or tolerate(key, 'renumbered', key.numbering)) and tolerate(key, 'overwritten')
+  return tolerate(key, key.numbering and 'renumbered' or 'overwritten', key.numbering)
 end
 
 local function overwrite(key, command, isAgreed)
@@ -275,8 +275,7 @@ function conditions.pending(key, command) overwrite(key, command, agrees(key, 'X
 local wholeKey = {}
 
 function wholeKey.replace(key)
-  local isReused = key.numbering and key.state == 'pending' and key.expiry ~= MISSING
-  if not isReused or tolerate(key, 'renumbered', key.numbering) then setState(key, 'replaced') end
+  if key.numbering and key.state == 'pending' and key.expiry ~= MISSING then tolerateOverwrite(key) else setState(key, 'replaced') end
 end
 
 function wholeKey.create(key)

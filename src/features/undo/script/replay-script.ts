@@ -28,6 +28,8 @@ export function renderReplayScript({ databaseCount, accepted, isCopy }: ReplaySc
   return `#!lua name=${REPLAY_FUNCTION}
 local DATABASE_COUNT, IS_COPY = ${databaseCount}, ${isCopy}
 local ACCEPTED = {${accepted.map((name) => `${name} = true`).join(", ")}}
+-- Two numberings are never merged. The caller decides whether to report such keys.
+ACCEPTED.renumbered = nil
 ${KEY_STATES_LUA}${CONDITIONS_LUA}${OPERATIONS_LUA}
 -- The server ignores an error while it loads, so every later call repeats it.
 local failure
