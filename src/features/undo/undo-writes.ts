@@ -8,7 +8,7 @@ import { appendHistory, withLease, withNodeConnection, type Context } from "../.
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { withoutOwnOperation } from "../../engine/preconditions.ts";
-import { formatArchiveTime, toWindowJson } from "../archive/archive-chain.ts";
+import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { BATCH_TIMEOUT_MS, readMasterMemory } from "../restore/keys/key-batches.ts";
 import { PrefixCounter, type PrefixCount } from "../restore/keys/key-prefixes.ts";
 import { getUsableBytes } from "../restore/keys/memory-policy.ts";
@@ -162,7 +162,10 @@ function createReport(
     from: formatArchiveTime(filter.from),
     until: formatArchiveTime(filter.until),
     ...selection,
-    periods: filter.periods.map(toWindowJson),
+    periods: filter.periods.map(({ from, until }) => ({
+      from: formatArchiveTime(from),
+      until: formatArchiveTime(until),
+    })),
     pattern: selection.patterns[0] ?? "",
     accepted,
     overwrite: accepted.includes("restored"),
