@@ -57,10 +57,11 @@ function hasHadValue(key: string, value: string, changes: readonly KeyChange[]):
 function parsePreview(preview: string): (key: string) => boolean {
   const lines = preview.split("\n").map((line) => new Set(line.match(/[\w:*]+/g)));
   const words = new Set(lines.flatMap((line) => [...line]));
-  const announcedPrefixes = Object.entries(DATABASES)
-    .filter(([prefix, database]) =>
-      lines.some((line) => line.has(`db${database}`) && line.has(`${prefix}:*`)),
-    )
-    .map(([prefix]) => prefix);
-  return (key) => words.has(key.replace(/\[.*/, "")) || announcedPrefixes.includes(getKeyPrefix(key)!);
+  const toRegExp = (pattern: string) => new RegExp(`^${pattern.replaceAll("*", ".*")}$`);
+  const hasPattern = (line: Set<string>, name: string) =>
+    [...line].some((word) => word.includes(":*") && toRegExp(word).test(name));
+  return (key) => {
+    const [name, database] = [key.replace(/\[.*/, ""), DATABASES[getKeyPrefix(key)!]];
+    return words.has(name) || lines.some((line) => line.has(`db${database}`) && hasPattern(line, name));
+  };
 }
