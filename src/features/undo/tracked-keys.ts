@@ -34,7 +34,7 @@ export interface ListedKey extends KeyIdentity {
 /** A key that needs no change, or that a client has replaced as a whole. */
 interface SettledKey extends KeyIdentity {
   state: "same" | "replaced";
-  /** True if a selected transaction, such as a transfer, has changed it relative to other keys. */
+  /** True if its unit is only right together with it, as after a selected transfer. */
   isCoupled: boolean;
 }
 

@@ -170,7 +170,7 @@ it("lists the keys whose later writes look harmless, but may have depended on th
     "PEXPIRE promo 5000",
     "XSETID events 99-0",
   );
-  await send(addJob("c"), "SET from 65", "HSET promo code 2", "HSET cart user 7 pen 2");
+  await send(addJob("c"), "SET n:job:1 done", "SET from 65", "HSET promo code 2", "HSET cart user 7 pen 2");
   await send(
     "RPUSH jobs j3",
     "MULTI",

@@ -275,7 +275,11 @@ function conditions.pending(key, command) overwrite(key, command, agrees(key, 'X
 local wholeKey = {}
 
 function wholeKey.replace(key)
-  if key.numbering and key.state == 'pending' and key.expiry ~= MISSING then tolerateOverwrite(key) else setState(key, 'replaced') end
+  if key.numbering and key.state == 'pending' and key.expiry ~= MISSING then tolerateOverwrite(key) end
+  if key.state == 'renumbered' then return end
+  -- The other keys of its unit still have writes that depended on the damage.
+  if key.unit and isListed(key) then key.isCoupled = true end
+  setState(key, 'replaced')
 end
 
 function wholeKey.create(key)
