@@ -28,12 +28,14 @@ const getFixture = useSharedFixture(
       `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}`,
     );
     const copiesDir = join(cluster.topology.redis.nodes[1]!.dataDir, "held/copies");
-    await waitFor(
-      "the replica to finish its AOF rewrite",
-      async () =>
-        /^aof_rewrite_in_progress:0/m.test(String(await cluster.call(REPLICA, "INFO", "persistence"))),
-      WAIT_OPTIONS,
-    );
+    // No rewrite is in progress before the first sync either.
+    const hasRewritten = async () => {
+      const info = String(await cluster.call(REPLICA, "INFO"));
+      return ["master_link_status:up", "aof_rewrite_in_progress:0", "aof_rewrite_scheduled:0"].every((line) =>
+        info.includes(line),
+      );
+    };
+    await waitFor("the replica to finish its AOF rewrite", hasRewritten, WAIT_OPTIONS);
     for (const key of KEYS) await cluster.writeReplicated(key, `value of ${key}`);
     await cluster.kill(REPLICA);
     await cluster.start(REPLICA);
