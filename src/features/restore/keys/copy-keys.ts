@@ -215,6 +215,7 @@ async function createKeys(target: BatchTarget, keys: readonly DumpedKey[]): Prom
   for (const [index, { name }] of keys.entries()) {
     const result = results[index];
     if (!(result instanceof Error)) countKeys(outcome, "created");
+    // allow-text-match: an error within the reply of EXEC is the text of Redis
     else if (result.message.startsWith("BUSYKEY")) countKeys(outcome, "createdByClients");
     else recordFailure(target, name, result.message);
   }
