@@ -214,9 +214,10 @@ async function createKeys(target: BatchTarget, keys: readonly DumpedKey[]): Prom
   const results = (replies.at(-1) as unknown[]).slice(-keys.length);
   for (const [index, { name }] of keys.entries()) {
     const result = results[index];
+    // allow-text-match: an error reply of Redis within the reply of EXEC
+    const exists = result instanceof Error && result.message.startsWith("BUSYKEY");
     if (!(result instanceof Error)) countKeys(outcome, "created");
-    // allow-text-match: an error within the reply of EXEC is the text of Redis
-    else if (result.message.startsWith("BUSYKEY")) countKeys(outcome, "createdByClients");
+    else if (exists) countKeys(outcome, "createdByClients");
     else recordFailure(target, name, result.message);
   }
 }
