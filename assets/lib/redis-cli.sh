@@ -1,7 +1,7 @@
 # Sends commands to Redis nodes and Sentinels, and keeps the password from untrusted listeners.
 #
 # Reads: node_dir, secret_file, REDIS_CLI, CLI_USER, TLS_CA, TLS_CERT, TLS_KEY, LOCAL_HOST, PORT, SINGLE_HOST,
-#        SEPARATE_HOSTS, IN_POD, ADDRESS, KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG
+#        SEPARATE_HOSTS, IN_POD, ADDRESS, KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, FENCE, HOLD_FILE
 # Sets:  query_timeout (which callers may change), trusted_uids, local_addresses, trusted_listeners,
 #        foreign_listeners
 
@@ -182,9 +182,13 @@ query_kept_info() {
 send_to_self() { printf '%s\n' "$@" | query_self; }
 
 # lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands. Fails
-# unless the server replies OK to each.
+# unless the server replies OK to each. In a cluster that another one has replaced, it sets the fence instead (docs/decisions/takeover.md).
 # shellcheck disable=SC2120 # node-runner.sh passes no commands
 lift_fence() {
-  set -- "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+  if [ -e "$HOLD_FILE-fence" ]; then
+    set -- 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" "$@"
+  else
+    set -- "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+  fi
   [ "$(send_to_self "$@" | grep -cx OK)" -eq $# ]
 }

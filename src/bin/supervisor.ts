@@ -77,6 +77,7 @@ import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-tas
 import type { NodeObserver } from "../runtimes/interface/node-host.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import type { Reporter } from "../base/reporter.ts";
+import { ReplacedClusterFence } from "../features/archive/takeover/fence-task.ts";
 
 const RETRY_INTERVAL_MS = 1_000;
 
@@ -169,6 +170,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
         ? []
         : [
             createAuxServiceLogTask(topology, runtime.paths, log),
+            new ReplacedClusterFence({ ...ctx, runtime }),
             new FeederTask({ ...ctx, runtime }, `${runtime.paths.logs}/archive.log`),
             ...listScheduledJobs(topology).map((job) =>
               unlessStandby(new ScheduledJobLauncher(job, topology, runtime, ctx.report)),

@@ -200,7 +200,10 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     usage: "promote",
     summary: "turn a standby into an ordinary cluster that accepts writes",
     options: [
-      ["--force", "promote while the source is still archiving, or without the rest of its archive"],
+      [
+        "--force",
+        "promote while the source is still archiving, or without the rest of its archive; or let a replaced cluster accept writes again",
+      ],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],

@@ -60,6 +60,7 @@ export async function runRoutedCommand(
     // The state directory records the runtime. The follow-up of `restore --into` concerns its target.
     selectClusterInSuggestions(options.into ?? options.file);
     await assertAllowedOnStandby(spec, options, topology);
+    await assertAllowedAfterTakeover(spec, invocation);
     return runHere();
   }
   const route = routes[routeName];
@@ -68,6 +69,7 @@ export async function runRoutedCommand(
   if (!isRemoteCluster(topology)) {
     if (route.refusalInCluster !== undefined) throw createRefusalError(route, route.refusalInCluster);
     await assertAllowedOnStandby(spec, options, topology);
+    await assertAllowedAfterTakeover(spec, invocation);
     return runHere();
   }
   selectClusterInSuggestions(options.into ?? options.file, options.runtime);
@@ -158,6 +160,16 @@ async function assertAllowedOnStandby(
   if (isExempt || !existsSync(join(topology.stateDir, "standby.json"))) return;
   const { assertRunsOnStandby } = await import("./standby-commands.ts");
   assertRunsOnStandby(usage.replace(/ [<[].*/, ""), topology);
+}
+
+/** Refuses the commands that would start the nodes of a replaced cluster. `up` checks that itself, because it can make it a standby. */
+async function assertAllowedAfterTakeover({ usage }: CliCommandSpec, invocation: Invocation): Promise<void> {
+  const [command = ""] = usage.split(" ");
+  const { inspect, keys, commit, into } = invocation.options;
+  const isFullRestore = command === "restore" && (inspect ?? keys ?? commit ?? into) === undefined;
+  if (command !== "start" && command !== "restart" && !isFullRestore) return;
+  const { assertCommandNotReplaced } = await import("../features/standby/replaced-command.ts");
+  await assertCommandNotReplaced(invocation, command);
 }
 
 /** Applies a pod's refusal without reading the configuration, which `init` must not need. */

@@ -15,6 +15,7 @@ import { findFailoverBlocker } from "./failover-readiness.ts";
 import { classifyQueryFailure, isAtMaxClients } from "./failure-cause.ts";
 import { formatHostNames, listUnreachableHosts } from "./host-status.ts";
 import type { Address, RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
+import { getReplacement } from "./takeover-status.ts";
 
 /** The answer to one availability question. */
 export interface AvailabilityAnswer {
@@ -39,6 +40,7 @@ export const WRITE_FAILURE_CAUSES = [
   "read-only",
   "loading",
   "busy",
+  "replaced",
 ] as const;
 
 export type WriteFailureCause = (typeof WRITE_FAILURE_CAUSES)[number];
@@ -302,6 +304,7 @@ const WRITE_FAILURE_DESCRIPTIONS: Record<MasterFailureCause, string> = {
   "read-only": "does not accept writes: it has become a replica",
   loading: "does not accept writes: it is still loading its data set",
   busy: "does not accept writes: it is busy running a script",
+  replaced: "does not accept writes: another cluster has replaced this one",
 };
 
 /** The error codes with which Redis rejects every write (server.c, processCommand). */
@@ -320,7 +323,7 @@ const CAUSE_BY_ERROR_CODE = new Map<string | null, MasterFailureCause>(
 export function explainWriteError(snapshot: Snapshot, node: string, error: RedisError): WriteAvailability {
   const status = snapshot.nodes.find((each) => each.node === node);
   const cause = CAUSE_BY_ERROR_CODE.get(error.reply);
-  if (cause === "min-replicas" && status?.fenced === true) return createFencedWrites(node);
+  if (cause === "min-replicas" && status?.fenced === true) return createFencedWrites(snapshot, node);
   if (cause !== undefined) return createFailedWrites(node, cause);
   const failure = classifyQueryFailure(error);
   if (failure === "inconclusive" || error.detail === "max-clients")
@@ -346,8 +349,9 @@ export function createFailedWrites(node: string, cause: MasterFailureCause): Wri
   return { ok: false, reason, node, cause, since: null, latencyMs: null };
 }
 
-/** Creates the answer for a master that safe start has fenced. */
-export function createFencedWrites(node: string): WriteAvailability {
+/** Creates the answer for a master that is fenced. */
+export function createFencedWrites(snapshot: Snapshot, node: string): WriteAvailability {
+  if (getReplacement(snapshot) !== null) return createFailedWrites(node, "replaced");
   const reason = `the master ${node} is fenced until the Sentinels have confirmed it`;
   return { ...createFailedWrites(node, "min-replicas"), reason };
 }

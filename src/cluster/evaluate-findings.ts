@@ -52,6 +52,7 @@ import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } fro
 import type { FindingCode } from "./finding-codes/finding-table.ts";
 import type { Severity } from "./finding-codes/finding-definition.ts";
 import { checkStateRecords } from "./checks/record-checks.ts";
+import { checkTakeovers, isCausedByReplacement } from "./checks/takeover-checks.ts";
 
 /**
  * Runs all checks on a snapshot and returns the findings, most severe first.
@@ -112,7 +113,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
   ).filter((finding) => finding !== null);
   return mergeDuplicateFindings(all)
     .filter((finding) => shouldReportFinding(snapshot, finding) && !isCausedByUnreachableHost(view, finding))
-    .filter((finding) => !isCausedByAdoptedMaster(view, finding))
+    .filter((finding) => !isCausedByAdoptedMaster(view, finding) && !isCausedByReplacement(view, finding))
     .filter(({ node }) => node === null || !rootCa?.affected.includes(node))
     .sort(compareBySeriousness);
 }
@@ -125,6 +126,7 @@ function runClusterChecks(
     ...checkForeignListeners(view),
     ...checkUnreachableHosts(view),
     checkOutdatedHosts(view),
+    ...checkTakeovers(view),
     ...checkMaster(view),
     ...checkAnonymousAccess(view),
     ...checkApplicationOverload(view),

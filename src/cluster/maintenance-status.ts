@@ -9,6 +9,7 @@ import type { AssessedSafetyCopy } from "./safety-copy.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
 import type { StandbyProgress, StandbyRecord } from "./standby-status.ts";
 import type { Advice } from "../base/remedy.ts";
+import type { TakeoverCheck, TakeoverClaim } from "./takeover-status.ts";
 
 /** The state of a scheduled task and the outcome of its last run. Times are wall clock ms. */
 export interface ScheduledTaskStatus {
@@ -246,6 +247,9 @@ export interface RecordedOperationsAndIncidents {
   /** The stored values behind `Snapshot.standby`. */
   standbyRecord?: StandbyRecord | null;
   standbyProgress?: StandbyProgress | null;
+  /** Read them with `getReplacement`. */
+  takeoverCheck?: TakeoverCheck | null;
+  takeoverClaim?: TakeoverClaim | null;
   /** The recent incidents, including the acknowledged ones. Null or absent if there are none. */
   incidents?: Incident[] | null;
   /** Null or absent unless a switchover is scheduled, or the last scheduled one was dropped or failed. */

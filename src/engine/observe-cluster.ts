@@ -63,6 +63,7 @@ import { inspectLocalNodes } from "../runtimes/interface/node-host.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import { listDamagedRecords, nullIfDamaged } from "./damaged-records.ts";
 import { DamagedRecordError } from "../state/cluster-store.ts";
+import { TAKEOVER_CHECK_RECORD, TAKEOVER_CLAIM_RECORD } from "../state/takeover-records.ts";
 
 /** How long safe start normally fences a master (s). */
 const NORMAL_FENCE_SECONDS = 3;
@@ -279,6 +280,8 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD).catch(nullIfDamaged),
     standbyRecord: runtime.store.read(STANDBY_RECORD).catch(nullIfDamaged),
     standbyProgress: runtime.store.read(STANDBY_PROGRESS_RECORD),
+    takeoverCheck: runtime.store.read(TAKEOVER_CHECK_RECORD),
+    takeoverClaim: runtime.store.read(TAKEOVER_CLAIM_RECORD),
     incidents: runtime.store.read(INCIDENTS_RECORD),
     switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD).catch(nullIfDamaged),
     backup: runtime.store.read(getScheduledRunRecord("backup")),

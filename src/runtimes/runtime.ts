@@ -169,6 +169,8 @@ export interface StateDirectoryBinding {
   adviseOnChangedDefaults(): Remedy | null;
   /** Returns the origin that identifies this cluster's backups, or null if the cluster was never started. */
   getOrigin(): Promise<OwnBackupOrigin | null>;
+  /** Gives a cluster that has turned out to be a copy its own ID for backups. The caller must hold the lease. */
+  renewId(): Promise<void>;
   /**
    * Acquires the operation lease from the store. If the cluster's addresses differ from the topology, only
    * operations that stop nodes or end a pause are allowed.

@@ -46,6 +46,8 @@ export interface StateDirMarker {
   topology: string;
   /** The path of the state directory at the last `up`. */
   root?: string;
+  /** The inode number and the creation time of that directory, which a copy of its files does not keep. Absent in older markers. */
+  inode?: [number, number];
   runtime: string;
   /** Absent in older markers. */
   engine?: ServerEngine;
@@ -108,6 +110,8 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     name: topology.name,
     topology: getRelativeConfigFile(topology, paths),
     root: resolveRealPath(paths.root),
+    // A pod's or a host's directory is rebuilt from the other copies of the state.
+    ...(!RUNTIME_TRAITS[topology.runtime].spansHosts && { inode: readInode(paths) }),
     runtime: topology.runtime,
     engine: topology.engine,
     nodes,
@@ -118,6 +122,12 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     protections: listProtections(topology),
     defaults: DEFAULTS_VERSION,
   } satisfies StateDirMarker);
+}
+
+/** Gives the directory a new ID for the data that it stores elsewhere. */
+export function writeCopyId(paths: StatePaths): void {
+  const marker = readStateDirMarker(paths);
+  if (marker !== null) replaceJson(paths.marker, { ...marker, copyId: randomUUID() });
 }
 
 /** Returns the earlier format that the state records may have, or null if they need no migration. */
@@ -153,8 +163,22 @@ export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): OwnBa
   };
 }
 
-/** Returns true if this state directory is a copy of one that still exists. */
+function readInode({ root }: StatePaths): [number, number] {
+  const { ino, birthtimeMs } = statSync(root);
+  return [ino, birthtimeMs];
+}
+
+/** Returns true if the files were copied from a cluster that had not been stopped, which a move does first. */
+function isCopyOfRunningCluster(marker: StateDirMarker | null, paths: StatePaths): boolean {
+  // Some file systems keep only one of the two values.
+  if (marker?.inode === undefined || readInode(paths).some((value, i) => value === marker.inode?.[i]))
+    return false;
+  return Object.values(readJson(paths.desiredState) ?? {}).includes(true);
+}
+
+/** Returns true if this state directory is a copy of one that still exists, or that was in use. */
 function isCopy(marker: StateDirMarker | null, paths: StatePaths): boolean {
+  if (isCopyOfRunningCluster(marker, paths)) return true;
   if (marker?.root === undefined || marker.root === resolveRealPath(paths.root)) return false;
   const other = { ...paths, marker: join(marker.root, "cluster.json") };
   const original = readStateDirMarker(other);
@@ -346,6 +370,7 @@ const minimalMarkerSchema = z.object({
       id: z.string(),
       copyId: z.string(),
       root: z.string(),
+      inode: z.tuple([z.number(), z.number()]),
       runtime: z.string(),
       security: z.string(),
       build: z.string(),

@@ -253,6 +253,10 @@ const archiveStateSchema = z.object({
   error: z.string().nullable(),
   isLosingFiles: z.boolean().optional(),
   isStoreFailing: z.boolean().optional(),
+  /** When the last successful run knew that no other cluster had replaced this one. An older record lacks it. */
+  confirmedAt: z.number().optional(),
+  /** The time of the cluster's own takeover, once the store has its record. */
+  publishedClaimAt: z.number().optional(),
   /** The store of `chain`. An older record lacks it. */
   location: z.string().optional(),
   /** The archive chain that is currently being extended. */

@@ -90,7 +90,7 @@ export class MasterWriteProbe {
     }
     const server = getWriteProbeServer(this.ctx.topology, target);
     return this.attempt(server, snapshot, async (connection) => {
-      if (await isFenced(connection)) return createFencedWrites(server.id);
+      if (await isFenced(connection)) return createFencedWrites(snapshot, server.id);
       return this.write(server.id, connection, SEARCH_TIMEOUT_MS);
     });
   }

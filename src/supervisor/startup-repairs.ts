@@ -5,6 +5,8 @@ import { describePromotionEviction, estimatePromotionEviction } from "../cluster
 import { isConnectedReplica } from "../cluster/cluster-view.ts";
 import { hasDiverged } from "../cluster/divergence.ts";
 import { isEmptiedByResync } from "../cluster/external-master.ts";
+import { FENCE_SETTINGS, getMinReplicasSettings } from "../cluster/fence-settings.ts";
+import { getReplacement } from "../cluster/takeover-status.ts";
 
 /**
  * A repair that reverts temporary settings that safe start left on a node, or that keeps a replica from being
@@ -107,7 +109,7 @@ function planFenceRepair(
   status: RedisStatus,
   snapshot: Snapshot,
 ): SafeStartConfigRevert[] {
-  if (!status.fenced || snapshot.master?.node !== node.id) return [];
+  if (!status.fenced || snapshot.master?.node !== node.id || getReplacement(snapshot) !== null) return [];
   const reachable = snapshot.sentinels.filter((each) => each.up);
   const isStable = reachable.every(
     (sentinel) =>
@@ -161,9 +163,8 @@ function planPriorityRepair(
   // A replica that started from its RDB has its AOF disabled (assets/lib/rdb-start.sh).
   const aof = node.appendOnly && status.persistence?.aofEnabled === false ? ["appendonly", "yes"] : [];
   const keepsKeys = !hasDiverged(status) && estimatePromotionEviction(snapshot, status) === 0;
-  const settings = keepsKeys
-    ? [...aof, "replica-priority", String(node.priority), ...getMinReplicasSettings(node)]
-    : aof;
+  const minReplicas = getReplacement(snapshot) === null ? getMinReplicasSettings(node) : FENCE_SETTINGS;
+  const settings = keepsKeys ? [...aof, "replica-priority", String(node.priority), ...minReplicas] : aof;
   if (settings.length === 0) return [];
   return [
     {
@@ -180,15 +181,12 @@ function planPriorityRepair(
 function planReplicaFenceRepair(
   node: RedisNode,
   status: RedisStatus,
-  { nodes, master }: Snapshot,
+  snapshot: Snapshot,
 ): SafeStartConfigRevert[] {
-  if (status.isFencedReplica !== true || !isConnectedReplica(status)) return [];
+  const { nodes, master } = snapshot;
+  if (status.isFencedReplica !== true || getReplacement(snapshot) !== null || !isConnectedReplica(status))
+    return [];
   if (!nodes.some((each) => each.node === master?.node && each.role === "master" && !each.fenced)) return [];
   const [settings, reason] = [getMinReplicasSettings(node), "its master accepts writes"];
   return [{ node: node.id, settings, reason, delayMs: 0, generation: `${status.runId}` }];
-}
-
-function getMinReplicasSettings(node: RedisNode): string[] {
-  const { toWrite, maxLag } = node.minReplicas;
-  return ["min-replicas-to-write", String(toWrite), "min-replicas-max-lag", String(maxLag)];
 }

@@ -8,7 +8,7 @@ export function toDryRunRuntime<R extends Runtime>(runtime: R): R {
   return {
     ...runtime,
     store: refuseMethods(runtime.store, ["acquireLease", "acquireLock", "write", "update", "appendEvent"]),
-    stateDirectory: refuseMethods(runtime.stateDirectory, ["acquireLease", "bind"]),
+    stateDirectory: refuseMethods(runtime.stateDirectory, ["acquireLease", "bind", "renewId"]),
   };
 }
 

@@ -10,6 +10,38 @@ export const STANDBY_FINDINGS = {
     meaning: "The promotion of a standby is in progress or was interrupted.",
     action: "Wait for a running promotion to finish. After an interruption, run `vedette promote` again.",
   },
+  CLUSTER_REPLACED: {
+    rank: 47,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["error"],
+    risk: "clients that still use this cluster cannot write",
+    meaning:
+      "Another cluster took over this one's data while this one was stopped or did not archive. Every data node rejects writes with `NOREPLICAS`, also after a restart.",
+    action:
+      "Point the applications to the other cluster, and make this one its standby. To use this cluster instead, stop the other one and run `vedette promote --force`.",
+  },
+  SECOND_WRITABLE_CLUSTER: {
+    rank: 68,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["warning"],
+    risk: "neither cluster gets the writes of the other",
+    meaning:
+      "Another cluster took over this one's data while this one kept archiving, as in a forced test of a standby. Both accept writes. The finding ends about two minutes after the other cluster stops.",
+    action: "Make sure that all applications use one of them. Stop the other one, or make it a standby.",
+  },
+  TAKEOVER_RECORD_UNUSABLE: {
+    rank: 69,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["warning"],
+    risk: "this cluster may have been replaced, and still accepts writes",
+    meaning:
+      "A takeover record in the backup store names this cluster, but is damaged, describes other clusters, or needs a newer Vedette. It fences nothing.",
+    action:
+      "Check with `vedette backup list` whether another cluster continues this one. Then delete the file.",
+  },
   STANDBY_STOPPED: {
     rank: 72,
     reportedBy: "status",

@@ -70,6 +70,8 @@ import {
 } from "./start-chain.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import { queryInfo } from "../../redis/connection.ts";
+import { TakeoverWatch } from "./takeover/takeover-watch.ts";
+import { claimStore } from "../backup/catalog/store-writer.ts";
 
 /** A run that has taken longer reads the manifest again before it replaces it, in case another host has taken over, in ms. */
 const MAX_MANIFEST_AGE_MS = 5_000;
@@ -106,13 +108,16 @@ export async function archiveAof(
       const job = await createArchiveRunContext(ctx, store, signal);
       await assertStorePresent(ctx, store, job.action);
       const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
+      using watch = new TakeoverWatch(job, record);
+      await watch.start();
+      await claimStore(ctx, store, job.snapshot, job.action);
       const readAt = clock.monotonic();
       const stored = record.chain === null ? null : await readActiveChain(job, record.chain);
       if (stored !== null && !isForced && (await shouldStayFinal(job, stored)))
         return toArchiveRunResult(store, stored, { addedBytes: 0, newChainReason: null });
       const active = await clearFinalMarks(job, stored);
       const waiting = await finishReplacedChains(job, record.replacedChains);
-      const pass = await runArchivePass(job, record, active, readAt);
+      const pass = await runArchivePass(job, record, active, readAt, watch);
       const { chain, addedBytes, newChainReason, position, replaced } = pass;
       const { id, node, from, until } = chain;
       const replacedChains = replaced === undefined ? waiting : [...waiting, replaced];
@@ -129,6 +134,8 @@ export async function archiveAof(
       await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, {
         ...state,
         location: store.location,
+        confirmedAt: watch.confirmedAt,
+        publishedClaimAt: await watch.publishOwnClaim(),
         at: clock.now(),
       });
       await releaseOnAllNodes(job, chain, state);
@@ -183,6 +190,7 @@ async function runArchivePass(
   record: AofArchiveState,
   active: ArchiveChain | null,
   readAt: number,
+  watch: TakeoverWatch,
 ): Promise<ArchivePassResult> {
   const { ctx, snapshot, store } = job;
   if (record.position === null || active === null || active.ended !== null) {
@@ -211,6 +219,7 @@ async function runArchivePass(
   };
   if (plan.action === "switch") return switchNode(active, plan.reason);
   const outcome = await continueChain(job, node, active, position);
+  await watch.assertNotReplaced();
   if ("endReason" in outcome) return closeAndRestartChain(job, active, outcome.endReason);
   const { chain: updated, aofStatus, isComplete } = outcome;
   const isRecent = ctx.clock.monotonic() - readAt < MAX_MANIFEST_AGE_MS;

@@ -6,6 +6,7 @@ import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 import { ArchiveWorkerProcess } from "./worker-process.ts";
+import { getReplacement } from "../../cluster/takeover-status.ts";
 
 /**
  * A supervisor task that runs the archiver at the configured interval, and whenever a node stops,
@@ -35,7 +36,7 @@ export class PeriodicAofArchiver implements SupervisorTask {
     const { observedAt, archive } = snapshot;
     const { pointInTime, archiveIntervalMs } = this.topology.backup;
     const isDue = this.noteChanges(snapshot) || hasElapsed(this.lastStartedAt, archiveIntervalMs, observedAt);
-    if (!isDue || !(pointInTime || archive)) return;
+    if (!isDue || !(pointInTime || archive) || getReplacement(snapshot) !== null) return;
     this.lastStartedAt = observedAt;
     await (pointInTime ? this.archive() : this.disableArchive());
   }

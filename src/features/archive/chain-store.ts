@@ -25,6 +25,12 @@ import type { ChainListing } from "./damage-decision.ts";
  */
 const MAX_CHAIN_MANIFEST_BYTES = 64 * 1024 * 1024;
 
+export const CHAIN_MANIFEST_KIND = {
+  name: "chain",
+  maxBytes: MAX_CHAIN_MANIFEST_BYTES,
+  parse: parseArchiveChainManifest,
+};
+
 /** A chain has thousands of small files, so the time for it is mostly the store's latency. */
 const STORE_CONCURRENCY = 16;
 
@@ -56,10 +62,9 @@ export async function readAofChainCatalog(
   store: BackupStore,
   owner: BackupOwnerIdentity,
 ): Promise<AofChainCatalog> {
-  const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseArchiveChainManifest };
   const ids = await store.listStems("chain-");
   const files = ids.map((id) => ({ name: `${id}.json`, bytes: 0 }));
-  const { found, unreadable } = await readManifests(store, files, kind);
+  const { found, unreadable } = await readManifests(store, files, CHAIN_MANIFEST_KIND);
   const own = new Set(found.filter((chain) => isBackupOwnedBy(owner, getAofChainOwnershipFields(chain))));
   return { own: [...own], others: found.filter((chain) => !own.has(chain)), unreadable, ids };
 }

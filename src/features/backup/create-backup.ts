@@ -20,6 +20,7 @@ import { noteNewBackup } from "./catalog/backup-inventory.ts";
 import { assertStorePresent } from "./catalog/missing-store.ts";
 import { releaseBackupFile } from "./catalog/unfinished-backups.ts";
 import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
+import { claimStore } from "./catalog/store-writer.ts";
 import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
 import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-rdb.ts";
@@ -66,6 +67,7 @@ export async function createBackup(
     const origin = await getClusterBackupOrigin(ctx);
     const cluster = formatOriginName({ cluster: ctx.topology.name, origin });
     await request.store.prepare(cluster);
+    await claimStore(ctx, request.store, observed, action);
     await saveCredentialsWithBackup(ctx, request.store);
     return withPrivateTempDir(ctx.topology, "backup", async (dir) => {
       const rdb = join(dir, "dump.rdb");

@@ -21,6 +21,8 @@ import { readManifests } from "./catalog/read-manifests.ts";
 import { HEARTBEAT_INTERVAL_MS, writeStoreHeartbeat } from "./catalog/store-heartbeat.ts";
 import { MAX_MANIFEST_BYTES, type BackupStore } from "./store/backup-store.ts";
 import { openBackupStore } from "./store/open-store.ts";
+import { getReplacement } from "../../cluster/takeover-status.ts";
+import { claimStore } from "./catalog/store-writer.ts";
 
 /**
  * A supervisor task that keeps the cluster's heartbeat in the backup store, and reports backups that have vanished from it. It
@@ -45,7 +47,13 @@ export class BackupStoreWatcher implements SupervisorTask {
     const isArchiving = archive?.restorableUntil != null;
     const isUsed =
       isArchiving || backupInventory?.location === location || keyBaseline?.location === location;
-    if (!isUsed || !hasElapsed(this.checkedAt, HEARTBEAT_INTERVAL_MS, observedAt)) return;
+    // The heartbeat of a replaced cluster would pass for that of a writable one.
+    if (
+      !isUsed ||
+      getReplacement(snapshot) !== null ||
+      !hasElapsed(this.checkedAt, HEARTBEAT_INTERVAL_MS, observedAt)
+    )
+      return;
     this.checkedAt = observedAt;
     const origin = await runtime.stateDirectory.getOrigin();
     if (origin === null) return;
@@ -56,8 +64,9 @@ export class BackupStoreWatcher implements SupervisorTask {
     const isComplete = !unreachableHosts?.size && !outdatedHosts?.size;
     const hasBackups = await this.checkInventory(this.store, origin.id, isComplete);
     // A heartbeat below the mount point of a missing disk would pass for the store.
-    if (hasBackups || (isArchiving && !(await isStoreMissing(this.ctx, this.store))))
-      await writeStoreHeartbeat(this.store, origin.id, clock.now());
+    if (!hasBackups && (!isArchiving || (await isStoreMissing(this.ctx, this.store)))) return;
+    await claimStore(this.ctx, this.store, snapshot, "writing the heartbeat");
+    await writeStoreHeartbeat(this.store, origin.id, clock.now());
   }
 
   /** Compares the store with the inventory. Returns true if the store has a backup of this cluster. */

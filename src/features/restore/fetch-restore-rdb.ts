@@ -132,6 +132,7 @@ async function fetchFromArchive(request: RestoreSourceRequest, time: number): Pr
     storeLocation: store.location,
     rdb: await convertToRdb(request, path),
     manifest: null,
+    ...(covering[0] && { archivedBy: covering[0] }),
     // A replacement cluster has archived its empty data set since it started.
     warningIfEmpty: `warning: the archive has no keys at that time; ${formatAdvice(next)}`,
   };

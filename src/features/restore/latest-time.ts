@@ -29,6 +29,7 @@ import { DamagedBackupError } from "../backup/verification/fetch-rdb.ts";
 import { formatTimestampedId } from "../backup/backup-manifest.ts";
 import { DAY_MS } from "../../base/units.ts";
 import { tryIncludeHiddenBackups } from "../backup/store/backup-store.ts";
+import { readTakeoverRelations } from "../archive/takeover/takeover-store.ts";
 
 /**
  * Resolves `--to-time latest` to the last second that the archive can restore (Unix ms), and reports it.
@@ -45,7 +46,14 @@ export async function readArchiveEnd(
   // A delete marker on the newest chain must not make an older time the latest.
   const store = await tryIncludeHiddenBackups(visible, ["chain-"], report);
   const catalog = await readAofChainCatalog(store, owner);
-  const { name, until, newest } = selectArchiveEnd(owner, catalog, `${action} from ${store.location}`);
+  // The two clusters of a takeover are both known, so neither can be mistaken for the other's empty replacement.
+  const isRelated = await readTakeoverRelations(store, formatOriginName(owner));
+  const others = catalog.others.filter((chain) => !isRelated(formatOriginName(chain)));
+  const { name, until, newest } = selectArchiveEnd(
+    owner,
+    { ...catalog, others },
+    `${action} from ${store.location}`,
+  );
   const listing = await listChainFiles(store, newest.id);
   for (const id of listIdsWithoutManifest(catalog, newest.origin)) {
     // An ID has the chain's start, which can precede that of the chain that it replaces.
@@ -138,7 +146,7 @@ function adviseOnAmbiguousArchive(owner: BackupOwnerIdentity, chains: readonly A
   ].join("; ");
 }
 
-/** Returns the chains of the clusters that this one may replace: those with its name, or that ended before it began. */
+/** Returns the chains of the clusters that this one may replace: the earlier ones with its name, or that ended before it began. */
 function listPossiblePredecessors(
   owner: BackupOwnerIdentity,
   candidates: readonly ArchiveChain[],
@@ -147,7 +155,10 @@ function listPossiblePredecessors(
   if (owner.source !== undefined) return [];
   const start = Math.min(...candidates.map(({ from }) => from));
   const overlapping = new Set(others.filter(({ until }) => until > start).map(formatOriginName));
-  return others.filter(
-    (chain) => chain.cluster === owner.cluster || !overlapping.has(formatOriginName(chain)),
+  const earlier = new Set(others.filter(({ from }) => from <= start).map(formatOriginName));
+  return others.filter((chain) =>
+    chain.cluster === owner.cluster
+      ? earlier.has(formatOriginName(chain))
+      : !overlapping.has(formatOriginName(chain)),
   );
 }

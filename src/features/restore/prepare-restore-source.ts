@@ -19,6 +19,7 @@ import {
   formatOriginName,
   isBackupOwnedBy,
   loadBackupOwnerIdentity,
+  type OriginLabel,
 } from "../backup/catalog/backup-ownership.ts";
 import { parseKeyCounts } from "../backup/rdb-snapshot.ts";
 import { computeLoadFingerprint } from "../backup/verification/load-fingerprint.ts";
@@ -41,7 +42,7 @@ import { listOneWayWarnings, SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./u
  * them. With `keepExpired`, they are kept without a TTL.
  */
 export async function prepareRestoreSource(request: RestoreSourceRequest): Promise<RestoreSource> {
-  const { manifest, warningIfEmpty, damage = [], ...file } = await fetchRestoreRdb(request);
+  const { manifest, archivedBy, warningIfEmpty, damage = [], ...file } = await fetchRestoreRdb(request);
   const server = await detectInstalledServerBuild(request.ctx, request.action);
   const contents = await (manifest === null
     ? measureRdb(request, file.rdb)
@@ -53,7 +54,7 @@ export async function prepareRestoreSource(request: RestoreSourceRequest): Promi
   const expiredCount = await checkRdbIntegrity(request, data.rdb);
   const updatedCounts =
     expiredCount > 0 && request.keepExpired ? await persistExpiredKeys(request, data) : {};
-  const fromCluster = await findOtherSourceCluster(request, manifest);
+  const fromCluster = await findOtherSourceCluster(request, manifest, archivedBy);
   return {
     ...data,
     ...updatedCounts,
@@ -68,8 +69,11 @@ export async function prepareRestoreSource(request: RestoreSourceRequest): Promi
 async function findOtherSourceCluster(
   { ctx, owner }: RestoreSourceRequest,
   manifest: BackupManifest | null,
+  archivedBy: OriginLabel | undefined,
 ): Promise<string | null> {
   if (owner.source !== undefined) return formatOriginName(owner.source);
+  // A cluster that has never started selects the archive of the only other cluster with its name.
+  if (archivedBy !== undefined && owner.origin === null) return formatOriginName(archivedBy);
   if (manifest === null) return null;
   const isOwn = isBackupOwnedBy(await loadBackupOwnerIdentity(ctx), getBackupOwnershipFields(manifest));
   return isOwn ? null : formatOriginName(manifest);

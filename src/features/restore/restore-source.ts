@@ -3,6 +3,7 @@ import type { BackupManifest } from "../backup/backup-manifest.ts";
 import type { DataSetSize } from "./capacity-problems.ts";
 import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
 import type { BackupDownloadOptions } from "../archive/rebuild-aof.ts";
+import type { OriginLabel } from "../backup/catalog/backup-ownership.ts";
 
 /** The data for a restore, as a local RDB file that has not been loaded yet. */
 export interface FetchedRdb {
@@ -13,6 +14,8 @@ export interface FetchedRdb {
   rdb: string;
   /** The manifest of a backup, with its expected contents. Null for any other source. */
   manifest: BackupManifest | null;
+  /** For a point in time, the cluster whose archive has it. */
+  archivedBy?: OriginLabel;
   /** The line to report if the file has no keys. */
   warningIfEmpty?: string;
   /** For a safety copy, the damage that `force` has overridden. */

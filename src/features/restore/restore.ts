@@ -42,6 +42,7 @@ import { assertDataFilesExist } from "../lifecycle/plan-down.ts";
 import { findPreviousMaster, hasDataFiles, listLoadedFiles, observePreviousData } from "./previous-data.ts";
 import { assertHostsAvailable, assertStopKeepsData } from "../../engine/preconditions.ts";
 import { assertFileSystemsSupported } from "../../engine/file-system-preconditions.ts";
+import { takeOverFromSource } from "./take-over-source.ts";
 
 export const RESUME_OR_ROLL_BACK_HINT = advise`run ${vedette`restore --resume`} to continue, or ${vedette`restore --rollback`} to return to the previous data`;
 
@@ -309,6 +310,7 @@ export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob
   }
   const info = await withNodeConnection(ctx, node, (redis) => queryInfo(redis));
   const keys = getKeyspaceInfo(info);
+  await takeOverFromSource(ctx, record);
   await ctx.runtime.store.write(RESTORE_RECORD, { ...record, phase: "done" });
   await ctx.runtime.store.write(KEY_COUNT_BASELINE_RECORD, buildKeyCountBaseline(record, ctx.clock.now()));
   const ms = Math.round(ctx.clock.monotonic() - startedAt);

@@ -7,6 +7,8 @@ import { openContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { promoteOperation, type PromotionResult } from "./promote.ts";
 import { excludeUnavailablePods } from "./unavailable-pods.ts";
+import { describeOldSiteFence, findReplacement } from "../archive/takeover/take-over.ts";
+import { reclaimOperation, type ReclaimResult } from "./reclaim.ts";
 
 /** Implements `vedette promote`. */
 export async function runPromoteCommand(invocation: Invocation): Promise<number> {
@@ -14,6 +16,17 @@ export async function runPromoteCommand(invocation: Invocation): Promise<number>
   const { runtime } = opened;
   const ctx = isKubernetesRuntime(runtime) ? await excludeUnavailablePods(opened, runtime.pods) : opened;
   const request = { force: invocation.options.force === true };
+  const takeover = await findReplacement(ctx);
+  if (takeover !== null)
+    return runOperationInCli(
+      invocation,
+      ctx,
+      reclaimOperation,
+      { ...request, takeover },
+      {
+        result: (result) => renderReclaim(ctx.topology.name, result),
+      },
+    );
   return runOperationInCli(invocation, ctx, promoteOperation, request, {
     result: (result) => renderPromotion(ctx.topology.name, result),
   });
@@ -21,7 +34,7 @@ export async function runPromoteCommand(invocation: Invocation): Promise<number>
 
 function renderPromotion(
   name: string,
-  { source, master, completeUntil, lastWriteAt }: PromotionResult,
+  { source, master, completeUntil, lastWriteAt, fenceProblem }: PromotionResult,
 ): string {
   const format = (time: string): string => formatUtcTime(Date.parse(time));
   return [
@@ -30,9 +43,19 @@ function renderPromotion(
       ? `It is unknown which writes of ${source} it has, because no node knew its position in the archive.`
       : `It has every write that ${source} made before ${format(completeUntil)}.`,
     ...(lastWriteAt === null ? [] : [`The last of them was at ${format(lastWriteAt)}.`]),
-    "Stop the old site, or keep it stopped: nothing prevents it from accepting writes, which this cluster would never get.",
+    describeOldSiteFence(source, fenceProblem),
     formatAdvice(advise`Give the applications the addresses from ${vedette`connect-info`}`),
     formatAdvice(advise`Then run ${vedette`backup`}, which shows that the cluster can write its own archive`),
+    "",
+  ].join("\n");
+}
+
+function renderReclaim(name: string, { source, master, fenceProblem }: ReclaimResult): string {
+  return [
+    master === null
+      ? `${name} can start again; run ${formatAdvice(vedette`up`)}`
+      : `${name} accepts writes again, with ${master} as its master.`,
+    describeOldSiteFence(source, fenceProblem),
     "",
   ].join("\n");
 }

@@ -5,7 +5,7 @@ import { formatUtcTime } from "../../base/units.ts";
 import { describeCompleteness, describeDifferingCredentials } from "../../cluster/checks/standby-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { SourceArchiveEnd, StandbyRecord } from "../../cluster/standby-status.ts";
-import type { NodeId } from "../../config/topology.ts";
+import { getBackupStoreLocation, type NodeId } from "../../config/topology.ts";
 import { appendHistory, withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Operation } from "../../engine/operation.ts";
@@ -30,6 +30,8 @@ import {
 } from "./plan-promotion.ts";
 import { openSourceStore, SourceArchive } from "./source-archive.ts";
 import { standbyExecutors, waitForFeeder } from "./standby-executors.ts";
+import type { TakeoverClaim } from "../../cluster/takeover-status.ts";
+import { announceClaim, claimDataSet } from "../archive/takeover/take-over.ts";
 
 /** The result of `vedette promote`. */
 export interface PromotionResult {
@@ -41,6 +43,8 @@ export interface PromotionResult {
   completeUntil: string | null;
   /** The second of the source's last write that the cluster has. Null if that is unknown, or the archive chain had no write. */
   lastWriteAt: string | null;
+  /** Why the source cannot learn that it was replaced. Null if the store has the takeover record. */
+  fenceProblem: string | null;
 }
 
 interface PromotionRequest {
@@ -65,14 +69,14 @@ export const promoteOperation: Operation<PromotionRequest, { source: string }, P
     const fed = snapshot.nodes.find(({ node, state }) => node === progress?.fedNode && state === "up");
     if (fed !== undefined) assertHasMemory(ctx.topology, fed, progress);
     const state = (await inspectSource(ctx, source, request)).warning ?? describeCompleteness(progress);
-    const text = `${name} will stop following ${source}, and accept writes; ${state}. Make sure that the old site is stopped, and stays stopped. Promote ${name}?`;
+    const text = `${name} will stop following ${source}, and accept writes; ${state}. Promote ${name}?`;
     return { plan: { source }, question: { text, answer: "yes" } };
   },
   run: (ctx, request, _, signal) =>
     withLease(ctx, "promote", "change", async (lease) => {
       const last = await requireRecord(ctx);
       if (last.phase === "promoted" && last.promotion !== undefined)
-        return toResult(last.source, last.promotion);
+        return toResult(last.source, last.promotion, await announceClaim(ctx, await claim(ctx, last)));
       await assertHostsAvailable(ctx, `promoting ${ctx.topology.name}`);
       const stored =
         last.phase === "starting"
@@ -83,13 +87,24 @@ export const promoteOperation: Operation<PromotionRequest, { source: string }, P
       const record = await stopFeeder(ctx, stored, request, signal);
       const [snapshot, onDisk] = await Promise.all([observeCluster(ctx), ctx.runtime.nodeRecords.read()]);
       const steps = planPromotion(ctx.topology, record, { snapshot, onDisk });
+      const announcing = announceClaim(ctx, await claim(ctx, record, snapshot));
       const beforeStep = async (step: Step): Promise<void> => {
         if (step.do === "start-supervisor") await announce(ctx, record.source, record.promotion);
       };
       await runSteps(ctx, "promote", lease, steps, { executors: standbyExecutors, beforeStep });
-      return toResult(record.source, record.promotion);
+      return toResult(record.source, record.promotion, await announcing);
     }),
 };
+
+/** Claims the source's data. Each repetition renews the claim, so that it also fences a source which has stopped only since. */
+async function claim(
+  ctx: Context,
+  { source, promotion }: StandbyRecord,
+  snapshot?: Snapshot,
+): Promise<TakeoverClaim> {
+  const [location, continuedFrom] = [getBackupStoreLocation(ctx.topology), promotion?.completeUntil ?? null];
+  return claimDataSet(ctx, snapshot ?? (await observeCluster(ctx)), { source, location, continuedFrom });
+}
 
 /** Completes a promotion on the Linux hosts that were excluded from it. The caller must start their nodes. */
 export async function promoteReturnedHosts(ctx: Context): Promise<void> {
@@ -262,8 +277,18 @@ async function announce(
     ctx.report(`warning: ${difference}; a client that uses one of these cannot connect`);
 }
 
-function toResult(source: string, { node, completeUntil, lastWriteAt }: Promotion): PromotionResult {
+function toResult(
+  source: string,
+  { node, completeUntil, lastWriteAt }: Promotion,
+  fenceProblem: string | null,
+): PromotionResult {
   const toText = (time: number | null): string | null =>
     time === null ? null : new Date(time).toISOString();
-  return { source, master: node, completeUntil: toText(completeUntil), lastWriteAt: toText(lastWriteAt) };
+  return {
+    source,
+    master: node,
+    completeUntil: toText(completeUntil),
+    lastWriteAt: toText(lastWriteAt),
+    fenceProblem,
+  };
 }

@@ -11,6 +11,7 @@ import { runUpWithCredentialsCommand } from "../backup/credentials/up-credential
 import { runUpCommand, type UpVariant } from "../lifecycle/up-command.ts";
 import { upOperation } from "../lifecycle/up.ts";
 import { selectUpMode } from "./plan-standby-up.ts";
+import { withIdentityChecks } from "./up-identity.ts";
 
 /** Implements `vedette up`, for a standby and for an ordinary cluster. */
 export async function runUpOrStandbyCommand(invocation: Invocation): Promise<number> {
@@ -24,7 +25,7 @@ export async function runUpOrStandbyCommand(invocation: Invocation): Promise<num
           operation: (await import("./standby-up.ts")).standbyUpOperation,
           render: renderStandbySummary,
         };
-      return { operation: record === null ? upOperation : upAfterPromotionOperation };
+      return { operation: withIdentityChecks(record === null ? upOperation : upAfterPromotionOperation) };
     }),
   );
 }

@@ -77,6 +77,7 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
       "NOT_STARTED",
       "MASTER_IS_REPLICA",
       "MASTER_FENCED",
+      "CLUSTER_REPLACED",
       "TOO_FEW_REPLICAS",
       "NODE_LOADING",
       "MEMORY_HIGH",

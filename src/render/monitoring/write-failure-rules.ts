@@ -62,6 +62,7 @@ const WRITE_FAILURE_TEXTS: Record<string, string> = {
   "read-only": "{{ $node }} has become a replica",
   loading: "{{ $node }} is still loading its data set",
   busy: "{{ $node }} is busy running a script",
+  replaced: "another cluster has replaced this one, so its clients must move there",
 };
 
 /**

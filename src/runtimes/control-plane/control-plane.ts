@@ -27,6 +27,7 @@ import {
   getBackupOrigin,
   getUnmigratedFormat,
   readStateDirMarker,
+  writeCopyId,
   writeMarkerFormat,
   writeStateDirMarker,
   type StateDirMarker,
@@ -189,6 +190,8 @@ export function createStateDirectoryBinding(
     async getOrigin(): Promise<OwnBackupOrigin | null> {
       return getBackupOrigin(topology, paths);
     },
+
+    renewId: async () => writeCopyId(paths),
 
     async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
       // A stop acts on processes, so their addresses do not matter. `resume` connects with the running settings.

@@ -303,6 +303,12 @@ function createRestartHolds({ project, clock }: DockerCluster): RestartHolds {
     async release(id: NodeId): Promise<void> {
       rmSync(project.getSharedPath(id, "hold"), { force: true });
     },
+
+    async keepFence(id: NodeId, isKept: boolean): Promise<void> {
+      const file = `${project.getSharedPath(id, "hold")}-fence`;
+      if (isKept) replaceWorldReadableFile(file, "");
+      else rmSync(file, { force: true });
+    },
   };
 }
 

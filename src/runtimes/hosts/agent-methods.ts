@@ -39,7 +39,7 @@ const REQUIRED_LOCKS: {
   locks: "none",
   // A fetch changes only the copies of what other hosts own.
   records: "none",
-  // A hold only delays a start, and expires. A crash failover sets it before it has the lease.
+  // A hold only delays a start, and expires. A crash failover sets it before it has the lease. A fence must not wait for one.
   holds: "none",
   // The tasks that own these files run next to operations.
   backups: "none",

@@ -107,6 +107,7 @@ export function createHostsRuntime(
     holds: {
       set: async (id, untilMs, reason) => getHost(id).api.holds.set(id, untilMs, reason),
       isHeld: async (id) => getHost(id).callQuickly((api) => api.holds.isHeld(id)),
+      keepFence: async (id, isKept) => getHost(id).api.holds.keepFence(id, isKept),
       // A hold expires by itself.
       release: async (id) =>
         getHost(id)
@@ -271,6 +272,8 @@ function createHostsStateDirectory(cluster: HostsCluster, nodes: NodeObserver): 
       // Write an existing ID too. A cluster state that replaces a damaged one lacks it, and so would a rebuilt host.
       await store.write(CLUSTER_ID_RECORD, (await store.read(CLUSTER_ID_RECORD)) ?? { id: randomUUID() });
     },
+
+    renewId: () => store.write(CLUSTER_ID_RECORD, { id: randomUUID() }),
 
     async getOrigin() {
       const record = await store.read(CLUSTER_ID_RECORD);

@@ -132,6 +132,8 @@ export interface RestartHolds {
   release(node: NodeId): Promise<void>;
   /** Returns whether a hold on `node` is in effect. Rejects if the hold cannot be read. */
   isHeld(node: NodeId): Promise<boolean>;
+  /** Makes the node's scripts set the fence where they would lift it, also after a restart, or ends that. It does not expire. */
+  keepFence(node: NodeId, isKept: boolean): Promise<void>;
 }
 
 /** Reads what the operating system knows about the nodes' processes. */

@@ -332,6 +332,15 @@ function createRestartHolds({ topology, clock, pods, nodes }: PodCluster): Resta
         () => {},
       );
     },
+
+    async keepFence(id: NodeId, isKept: boolean): Promise<void> {
+      await runInPod(
+        pods,
+        id,
+        `${isKept ? "touch" : "rm -f"} ${POD_NODE}/hold-fence`,
+        `marking the fence of ${id}`,
+      );
+    },
   };
 }
 

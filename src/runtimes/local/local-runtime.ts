@@ -435,6 +435,11 @@ function createRestartHolds({ paths, clock, servers: { files } }: LocalHost): Re
     async release(id: NodeId): Promise<void> {
       await files.remove(paths.hold(id));
     },
+
+    async keepFence(id: NodeId, isKept: boolean): Promise<void> {
+      const file = `${paths.hold(id)}-fence`;
+      await (isKept ? files.replace(file, "") : files.remove(file));
+    },
   };
 }
 

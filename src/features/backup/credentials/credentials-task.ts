@@ -17,6 +17,7 @@ import {
   saveCredentials,
   type CurrentCredentials,
 } from "./save-credentials.ts";
+import { claimStore } from "../catalog/store-writer.ts";
 
 /** How often the task compares the file in the store, and retries a failed save, in ms. */
 const CHECK_INTERVAL_MS = 30_000;
@@ -48,7 +49,7 @@ export class CredentialsSaver implements SupervisorTask {
     if (isUnchanged && (await this.isStored(saved))) return recordSaveOutcome(ctx, null);
     this.saved = null;
     try {
-      await this.save();
+      await this.save(snapshot);
     } catch (error) {
       await recordSaveOutcome(ctx, describeError(error));
       throw error;
@@ -72,9 +73,10 @@ export class CredentialsSaver implements SupervisorTask {
     }
   }
 
-  private async save(): Promise<void> {
+  private async save(snapshot: Snapshot): Promise<void> {
     const store = await this.openStore();
     await assertStorePresent(this.ctx, store, "checking the backup store");
+    await claimStore(this.ctx, store, snapshot, "saving the credentials");
     const credentials = await readCurrentCredentials(this.ctx);
     this.saved = { credentials, ...(await saveCredentials(this.ctx, store, credentials)) };
   }

@@ -1,0 +1,100 @@
+// A cloned machine has the original's state, with its ID. Only the store can show that both use it. See docs/decisions/backup-ownership.md.
+import { createRefusalError } from "../../../base/errors.ts";
+import { tryParseJson } from "../../../base/file-reads.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
+import { hasElapsed } from "../../../base/time-window.ts";
+import { getRunningSince } from "../../../cluster/running-since.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
+import { getBackupStoreLocation } from "../../../config/topology.ts";
+import { withLease, type Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import { WRITER_STAMP_RECORD, WriterStamp } from "../../../state/writer-record.ts";
+import { isStoreOutage, type BackupStore } from "../store/backup-store.ts";
+import { withOptionalStore } from "../store/optional-store.ts";
+import { formatOriginName } from "./backup-ownership.ts";
+import { HEARTBEAT_INTERVAL_MS } from "./store-heartbeat.ts";
+import { decideWriter } from "./writer-decision.ts";
+
+const MAX_STAMP_BYTES = 1024;
+
+const getStampFileName = (originId: string): string => `writer-${originId}.stamp`;
+
+/** A copy on Kubernetes is recognized by its addresses, and a copy of Linux hosts has its own copy of a directory store. */
+function canShareStore({ topology, runtime }: Context): boolean {
+  if (RUNTIME_TRAITS[topology.runtime].hasAddressPerNode) return false;
+  return runtime.backupHosts === null || topology.backup.s3 !== null;
+}
+
+/** Returns the result of `decideWriter`, and whether the store has a stamp. */
+async function readWriter(
+  { runtime, clock }: Context,
+  store: BackupStore,
+  snapshot: Snapshot,
+  originId: string,
+): Promise<{ since: number | null; isStamped: boolean }> {
+  // The store comes first, because another process of this cluster records a stamp before it stores it.
+  const text = await store.read(getStampFileName(originId), MAX_STAMP_BYTES).catch((error: unknown) => {
+    if (isStoreOutage(error)) throw error;
+    return null;
+  });
+  const stored = WriterStamp.safeParse(tryParseJson(text ?? "")).data ?? null;
+  const own = await runtime.store.read(WRITER_STAMP_RECORD);
+  return {
+    since: decideWriter(own, stored, getRunningSince(snapshot), clock.now()),
+    isStamped: stored !== null,
+  };
+}
+
+/**
+ * Stamps the configured store before this cluster writes to it, unless it has just done so.
+ *
+ * @throws {VedetteError} if another cluster keeps the ID, or the store fails
+ */
+export async function claimStore(
+  ctx: Context,
+  store: BackupStore,
+  snapshot: Snapshot,
+  action: string,
+): Promise<void> {
+  const { topology, runtime, clock } = ctx;
+  if (!canShareStore(ctx) || store.location !== getBackupStoreLocation(topology)) return;
+  const [origin, own] = [
+    await runtime.stateDirectory.getOrigin(),
+    await runtime.store.read(WRITER_STAMP_RECORD),
+  ];
+  const isRecent = own !== null && !hasElapsed(own.at, HEARTBEAT_INTERVAL_MS, clock.now());
+  if (origin === null || (isRecent && (getRunningSince(snapshot) ?? 0) <= own.at)) return;
+  const name = formatOriginName({ cluster: topology.name, origin });
+  const { since, isStamped } = await readWriter(ctx, store, snapshot, origin.id);
+  if (since === null)
+    throw createRefusalError(
+      `${action}: another cluster writes to ${store.location} as ${name}, so this one is a copy, or was reset to a snapshot`,
+      advise`run ${vedette`up`}, which gives this cluster its own ID`,
+    );
+  if (!isStamped) await store.prepare(`${name}+stamp`);
+  const stamp = { at: clock.now(), since };
+  // The record never goes back, so that no earlier stamp of this cluster looks foreign.
+  await runtime.store.update(WRITER_STAMP_RECORD, (last) => ({
+    since,
+    at: Math.max(stamp.at, last?.at ?? 0),
+  }));
+  await store.replace(getStampFileName(origin.id), JSON.stringify(stamp));
+}
+
+/** Gives the cluster a new ID if another one keeps its present one. If the store fails, `claimStore` decides later. */
+export async function renewIdOfCopy(ctx: Context): Promise<void> {
+  const { topology, runtime, report } = ctx;
+  if (!canShareStore(ctx)) return;
+  const origin = await runtime.stateDirectory.getOrigin();
+  if (origin === null || (await runtime.store.read(WRITER_STAMP_RECORD)) === null) return;
+  const location = getBackupStoreLocation(topology);
+  const snapshot = await observeCluster(ctx);
+  const reading = withOptionalStore(ctx, location, (store) => readWriter(ctx, store, snapshot, origin.id));
+  if ((await reading.catch(() => null))?.since !== null) return;
+  await withLease(ctx, "up", "change", () => runtime.stateDirectory.renewId());
+  const name = formatOriginName({ cluster: topology.name, origin });
+  report(
+    `warning: another cluster has written to ${location} as ${name} since this state was copied or saved, so this cluster gets a new ID; to read the earlier backups, add --from-cluster ${name}`,
+  );
+}

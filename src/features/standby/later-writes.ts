@@ -1,0 +1,71 @@
+import { text } from "node:stream/consumers";
+import { describeError } from "../../base/errors.ts";
+import { formatUtcTime, pluralize } from "../../base/units.ts";
+import { getDirectiveValue, type RedisNode } from "../../config/topology.ts";
+import type { Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import {
+  AofScanner,
+  getCommandName,
+  MAX_AOF_MANIFEST_BYTES,
+  parseAofManifest,
+} from "../../redis/aof-format.ts";
+import { findReplacement } from "../archive/takeover/take-over.ts";
+import { findPreviousMaster } from "../restore/previous-data.ts";
+
+const FRAMING_COMMANDS = new Set(["select", "multi", "exec"]);
+
+/**
+ * Describes the writes that a replaced cluster has taken since its successor's data ended, for the question before it becomes a
+ * standby. Returns null if it was not replaced.
+ */
+export async function describeLaterWrites(ctx: Context): Promise<string | null> {
+  const takeover = await findReplacement(ctx);
+  if (takeover === null) return null;
+  const { topology, runtime } = ctx;
+  const from = takeover.continuedFrom ?? takeover.sourceEnd;
+  const period = `after ${formatUtcTime(from)}, which ${takeover.successor} lacks`;
+  const id = findPreviousMaster(topology, await observeCluster(ctx), await runtime.nodeRecords.read());
+  const master = topology.redis.nodes.find((node) => node.id === id);
+  try {
+    if (master === undefined) throw new Error("its last master is unknown");
+    const { count, lastAt, isComplete } = await countWritesSince(ctx, master, from);
+    if (count === 0 && isComplete) return `It took no write ${period}.`;
+    if (count === 0) throw new Error(`${master.id} has rewritten its AOF since`);
+    const writes = `${isComplete ? "up to" : "at least"} ${pluralize(count, "write")}`;
+    return `It took ${writes} ${period}, the last one at ${formatUtcTime(lastAt)}. They stay in the safety copy of ${master.id}.`;
+  } catch (error) {
+    return `It may have taken writes ${period}, but ${describeError(error)}. They stay in the safety copies.`;
+  }
+}
+
+/** Counts the commands in a node's incremental AOF files from the second of `from` (Unix ms). The base has no times. */
+async function countWritesSince(
+  { runtime: { data } }: Context,
+  node: RedisNode,
+  from: number,
+): Promise<{ count: number; lastAt: number; isComplete: boolean }> {
+  const dir = getDirectiveValue(node, "appenddirname") ?? "appendonlydir";
+  const listing = await data.list(node.id, dir);
+  const manifest = listing.find(({ name }) => name.endsWith(".manifest"))?.name;
+  const files =
+    manifest &&
+    parseAofManifest(await text(await data.read(node.id, `${dir}/${manifest}`, 0, MAX_AOF_MANIFEST_BYTES)));
+  if (!files) throw new Error(`${node.id} has no AOF`);
+  const baseAt = listing.find(({ name }) => name === files.base)?.modifiedAtMs ?? 0;
+  const result = { count: 0, lastAt: 0, isComplete: baseAt <= from };
+  for (const name of files.increments) {
+    const scanner = new AofScanner({
+      maxArgBytes: 8,
+      maxArgs: 1,
+      onCommand: (command) => {
+        const at = (command.time ?? 0) * 1000;
+        if (at + 1000 <= from || FRAMING_COMMANDS.has(getCommandName(command))) return;
+        result.count += 1;
+        result.lastAt = at;
+      },
+    });
+    for await (const chunk of await data.read(node.id, `${dir}/${name}`, 0)) scanner.push(chunk as Buffer);
+  }
+  return result;
+}
