@@ -1,9 +1,10 @@
-import { getSilenceLimitMs } from "../../cluster/standby-status.ts";
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { RestoreRecord } from "../../state/restore-record.ts";
 import { announceClaim, claimDataSet, describeOldSiteFence } from "../archive/takeover/take-over.ts";
-import { readArchiveEndOf } from "../archive/takeover/takeover-store.ts";
+import type { ArchiveChain } from "../archive/archive-chain.ts";
+import { isSilentSince } from "../archive/takeover/takeover-decision.ts";
+import { readChainsOf } from "../archive/takeover/takeover-store.ts";
 import { withOptionalStore } from "../backup/store/optional-store.ts";
 
 /**
@@ -14,15 +15,15 @@ export async function takeOverFromSource(ctx: Context, record: RestoreRecord): P
   const { name, backup } = ctx.topology;
   const { fromCluster: source, storeLocation: location } = record;
   if (source === undefined || location === null) return;
-  if (!backup.pointInTime)
-    return ctx.report(
-      describeOldSiteFence(source, "a cluster without backup.pointInTime counts as a rehearsal"),
-    );
+  const skip = (reason: string): void => ctx.report(describeOldSiteFence(source, reason));
+  if (!backup.pointInTime) return skip("a cluster without backup.pointInTime counts as a rehearsal");
   if (source.slice(0, source.lastIndexOf("-")) !== name) {
-    const end = await withOptionalStore(ctx, location, (store) => readArchiveEndOf(store, source)).catch(
-      () => null,
+    const chains = await withOptionalStore(ctx, location, (store) => readChainsOf(store, source)).catch(
+      () => [],
     );
-    if (ctx.clock.now() - (end ?? 0) <= getSilenceLimitMs({ intervalMs: backup.archiveIntervalMs })) return;
+    const isActive = ({ until, isFinal, intervalMs = backup.archiveIntervalMs }: ArchiveChain): boolean =>
+      isFinal !== true && !isSilentSince(until, intervalMs, ctx.clock.now());
+    if (chains.some(isActive)) return skip("it has another name and is still archiving");
   }
   // The name of a point in time is that time, and the restore includes its whole second.
   const continuedFrom = record.source.endsWith("Z") ? Date.parse(record.source) + 1_000 : null;

@@ -77,5 +77,5 @@ export function announceClaim(ctx: Context, claim: TakeoverClaim): Promise<strin
 export function describeOldSiteFence(source: string, problem: string | null): string {
   return problem === null
     ? `If ${source} has stopped archiving, it rejects writes as soon as it reaches the store again. Otherwise it keeps serving, and reports this cluster.`
-    : `The old site is not fenced, because ${problem}. Keep the clients away from ${source}, because this cluster would never get its writes.`;
+    : `The old site is not fenced, because ${problem}. If this cluster replaces ${source}, keep the clients away from that one.`;
 }

@@ -7,7 +7,7 @@ import { parseVersionedManifest } from "../../backup/backup-manifest.ts";
 import { formatOriginName } from "../../backup/catalog/backup-ownership.ts";
 import { readManifests } from "../../backup/catalog/read-manifests.ts";
 import { isStoreOutage, type BackupStore } from "../../backup/store/backup-store.ts";
-import { getArchiveEnd, withoutDamage } from "../archive-chain.ts";
+import { getArchiveEnd, withoutDamage, type ArchiveChain } from "../archive-chain.ts";
 import { CHAIN_MANIFEST_KIND } from "../chain-store.ts";
 
 const MAX_RECORD_BYTES = 64 * 1024;
@@ -54,12 +54,17 @@ export async function readTakeoverRelations(
   return (other) => hasRecord(cluster, other) || hasRecord(other, cluster);
 }
 
-/** Returns the time up to which the store has a cluster's writes (Unix ms), or null if it has no archive of that cluster. */
-export async function readArchiveEndOf(store: BackupStore, cluster: string): Promise<number | null> {
+/** Reads the manifests of a cluster's chains. */
+export async function readChainsOf(store: BackupStore, cluster: string): Promise<ArchiveChain[]> {
   const ids = (await store.listStems("chain-")).filter((id) => id.includes(`-${getSuffix(cluster)}`));
   const files = ids.map((id) => ({ name: `${id}.json`, bytes: 0 }));
   const { found } = await readManifests(store, files, CHAIN_MANIFEST_KIND);
-  return getArchiveEnd(found.filter((chain) => formatOriginName(chain) === cluster).map(withoutDamage));
+  return found.filter((chain) => formatOriginName(chain) === cluster);
+}
+
+/** Returns the time up to which the store has a cluster's writes (Unix ms), or null if it has no archive of that cluster. */
+export async function readArchiveEndOf(store: BackupStore, cluster: string): Promise<number | null> {
+  return getArchiveEnd((await readChainsOf(store, cluster)).map(withoutDamage));
 }
 
 /**
