@@ -25,6 +25,7 @@ const programs = {
   console: "src/bin/console.ts",
   pod: "src/bin/pod.ts",
   "role-labeler": "src/bin/role-labeler.ts",
+  "uninstall-hook": "src/bin/uninstall-hook.ts",
   "console-service": "src/bin/console-service.ts",
   viewer: "src/bin/viewer.ts",
   "terminal-relay": "src/bin/terminal-relay.ts",

@@ -72,6 +72,11 @@ role labeler, whose checksums cover the whole file.
 {{- list $settings $pointInTime | toJson | sha256sum }}
 {{- end }}
 
+{{/* Not empty if `backup.pointInTime` is set. */}}
+{{- define "vedette.pointInTime" -}}
+{{- if ((include "vedette.configFile" . | fromYaml).backup | default dict).pointInTime }}true{{ end }}
+{{- end }}
+
 {{/* The setting `standby.of`, or nothing. A promoted cluster can still have it. */}}
 {{- define "vedette.standbyOf" -}}
 {{- ((include "vedette.configFile" . | fromYaml).standby | default dict).of | default "" }}

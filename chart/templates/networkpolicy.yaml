@@ -78,7 +78,7 @@ spec:
     matchLabels:
       {{- include "vedette.selectorLabels" (dict "root" $) | nindent 6 }}
     matchExpressions:
-      - { key: app.kubernetes.io/component, operator: In, values: [supervisor, role-labeler] }
+      - { key: app.kubernetes.io/component, operator: In, values: [supervisor, role-labeler, uninstall] }
   policyTypes: [Egress]
   egress:
     # No selector matches the API server, and its addresses can change.

@@ -37,6 +37,13 @@ rules:
     resources: [pods/exec]
     resourceNames: {{ toJson $nodePods }}
     verbs: [get, create]
+  {{- if include "vedette.pointInTime" . }}
+  # The uninstall hook uses this account to archive the last writes.
+  - apiGroups: [""]
+    resources: [pods/exec]
+    resourceNames: [{{ $name }}-supervisor-0]
+    verbs: [get, create]
+  {{- end }}
   # The supervisor compares the password Secrets, and `vedette rotate password` updates them.
   - apiGroups: [""]
     resources: [secrets]

@@ -79,19 +79,15 @@ function orOnWorkstation({ hosts, kubernetes }: CommandRouting): CommandRouting 
 export const READS_BACKUPS = orOnWorkstation(IN_CLUSTER_WITH_BACKUPS);
 export const READS_BACKUPS_WITH_TEMPORARY_SERVER = orOnWorkstation(IN_CLUSTER_WITH_TEMPORARY_SERVER);
 
+const UP_THROUGH_KUBECTL: CommandRoute = {
+  kind: "remote-control",
+  load: async () => (await loadKubectlCommands()).runKubernetesUpCommand,
+};
+
 export const UP_ROUTES: CommandRouting = {
   hosts: { kind: "remote-control", load: async () => (await loadHostsCommands()).runHostsUpCommand },
-  kubernetes: {
-    kind: "remote-control",
-    load: async () => (await loadKubectlCommands()).runKubernetesUpCommand,
-    ...NO_DEPLOYMENT_IN_POD,
-  },
-  withOption: {
-    replaceData: {
-      hosts: refuseEverywhere({ reason: "applies only to Kubernetes", next: advise`run ${vedette`up`}` }),
-      kubernetes: IN_POD,
-    },
-  },
+  kubernetes: { ...UP_THROUGH_KUBECTL, ...NO_DEPLOYMENT_IN_POD },
+  withOption: { replaceData: { kubernetes: UP_THROUGH_KUBECTL } },
 };
 
 export const DOWN_ROUTES: CommandRouting = {

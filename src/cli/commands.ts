@@ -45,7 +45,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ],
       ["--identity <file>", "age identity that decrypts them (default: backup.identityFile)"],
       ["--store <location>", "directory or s3://bucket/folder that has them (default: the configured store)"],
-      ["--replace-data", "on Kubernetes, let a deployed standby replace its data with the source's"],
+      ["--replace-data", "let a new standby.of replace the cluster's data, which --yes alone never does"],
       OVERWRITE_REVISION_OPTION,
       DRY_RUN_OPTION,
       JSON_OPTION,
@@ -60,6 +60,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     common: true,
     options: [
       ["--force", "kill the processes instead of shutting them down cleanly"],
+      ["--accept <risks>", "stop despite these risks: `unarchived-writes`, `lost-writes` (comma-separated)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],

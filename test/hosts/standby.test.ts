@@ -93,8 +93,9 @@ it.runIf(CAN_INJECT_FAULTS && ALL_HOSTS.length >= 6)(
     await restoreHosts(first.hosts);
     await first.waitUntilHealthy();
     first.configure(JSON.stringify(follow(await findOtherName(first))));
-    expect((await first.run("up")).err).toContain("--yes");
-    await first.vedette("up", "--yes");
+    expect((await first.run("up", "--yes")).err).toContain("up --replace-data --yes");
+    expect(await first.vedette("up", "--dry-run")).toContain("its data will be replaced");
+    await first.vedette("up", "--replace-data", "--yes");
     expect(JSON.parse(await first.vedette("backup", "list", "--json")).safetyCopies).not.toEqual([]);
     await second.vedette("down");
     await first.vedette("promote", "--yes");

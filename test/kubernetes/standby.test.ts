@@ -159,8 +159,8 @@ describe.runIf(BUCKET !== null)("a standby from vedette up, with TLS and an encr
 
   it("moves back after a confirmation, and keeps the old data as a safety copy", async () => {
     configure(first, STANDBY);
-    await expect(first.vedette("up")).rejects.toThrow("its data will be replaced");
-    await first.vedette("up", "--yes");
+    await expect(first.vedette("up", "--yes")).rejects.toThrow("its data will be replaced");
+    await first.vedette("up", "--replace-data", "--yes");
     await waitForReads(first, true, count);
     expect(await first.kubectl("exec", "cache-redis-0", "--", "ls", "/data/held/copies")).not.toBe("");
     await move(second, first);
@@ -169,7 +169,7 @@ describe.runIf(BUCKET !== null)("a standby from vedette up, with TLS and an encr
   it("follows its first source again", async () => {
     await first.vedette("backup", "archive");
     configure(second, STANDBY);
-    await second.vedette("up", "--yes");
+    await second.vedette("up", "--replace-data", "--yes");
     await waitForReads(second, true, count);
   });
 });
@@ -207,7 +207,8 @@ describe.runIf(BUCKET !== null)("a standby from Helm", () => {
     await Promise.all([scale("redis", 1), scale("sentinel", 2)]);
     await first.helm("uninstall", "cache", "--wait", "--cascade=foreground");
     await second.kubectl("wait", "--for=delete", "pod/cache-redis-1", "pod/cache-sentinel-2", "--timeout=2m");
-    await waitForFinding(second, "has stopped archiving");
+    // The uninstall hook has marked the archive as final.
+    await retryUntilResolved(() => second.vedetteInPod("promote", "--dry-run"));
     await second.vedetteInPod("promote", "--yes");
     await second.vedetteInPod("connect-master", "--", "SET", "count", "2");
     await Promise.all([scale("redis", 2), scale("sentinel", 3)]);

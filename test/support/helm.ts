@@ -120,6 +120,7 @@ export function findObject(objects: readonly RenderedObject[], kind: string, nam
 const KINDS: Record<string, string[]> = {
   v1: ["ConfigMap", "PersistentVolumeClaim", "Pod", "Secret", "Service", "ServiceAccount"],
   "apps/v1": ["StatefulSet", "Deployment"],
+  "batch/v1": ["Job"],
   "monitoring.coreos.com/v1": ["PodMonitor", "ServiceMonitor", "PrometheusRule"],
   "monitoring.coreos.com/v1alpha1": ["AlertmanagerConfig"],
   "networking.k8s.io/v1": ["Ingress", "NetworkPolicy"],

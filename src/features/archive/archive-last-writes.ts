@@ -10,10 +10,12 @@ import { queryInfo } from "../../redis/connection.ts";
 import { getPersistenceInfo, getReplicationInfo } from "../../redis/info.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import type { BackupStore } from "../backup/store/backup-store.ts";
+import { getClusterBackupOrigin, loadBackupOwnerIdentity } from "../backup/catalog/backup-ownership.ts";
+import { assertStorePresent } from "../backup/catalog/missing-store.ts";
 import { archiveAof } from "./archive-aof.ts";
 import { getLastArchivedCommandTime, type ArchiveChain } from "./archive-chain.ts";
 import { withArchiveLock } from "./archive-run.ts";
-import { readAofChainManifest, writeAofChainManifest } from "./chain-store.ts";
+import { readAofChainCatalog, readAofChainManifest, writeAofChainManifest } from "./chain-store.ts";
 
 /** The maximum number of archive runs. A run that starts a new chain needs another one. */
 const MAX_RUNS = 3;
@@ -30,6 +32,8 @@ const FENCE = ["min-replicas-to-write", START_FENCE_MIN_REPLICAS, "min-replicas-
 /**
  * Makes every data node reject writes, archives the last ones, and marks the active chain as final.
  *
+ * If no data node runs, it only checks for that mark.
+ *
  * The calling command must hold the lease, so that the supervisor does not lift the fences, and must then stop the nodes.
  * The fences end with the servers' processes. If the stop never follows, the supervisor lifts them.
  *
@@ -40,9 +44,10 @@ export async function archiveLastWrites(
   store: BackupStore,
   signal: AbortSignal,
 ): Promise<void> {
-  const running = (await observeCluster(ctx)).nodes
-    .filter(({ state }) => state === "up")
-    .map(({ node }) => node);
+  const { nodes } = await observeCluster(ctx);
+  if (nodes.every(({ state, pid }) => state !== "up" && pid === null))
+    return assertArchiveIsFinal(ctx, store);
+  const running = nodes.filter(({ state }) => state === "up").map(({ node }) => node);
   await Promise.all(running.map((node) => queryNode(ctx, node, "CONFIG", "SET", ...FENCE)));
   const master = requireFencedMaster(await observeCluster(ctx));
   const id = await archiveUpToOffset(ctx, store, master, signal);
@@ -61,6 +66,15 @@ export async function archiveLastWrites(
     signal.throwIfAborted();
     await writeAofChainManifest(store, toFinalChain(chain, ctx.clock.now()));
   });
+}
+
+/** Throws unless the store has the mark of this cluster's last stop. The first archive run after a start removes it. */
+async function assertArchiveIsFinal(ctx: Context, store: BackupStore): Promise<void> {
+  await assertStorePresent(ctx, store, `reading the archive of ${ctx.topology.name}`);
+  const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
+  const id = (await getClusterBackupOrigin(ctx))?.id;
+  if (!own.some(({ isFinal, ended, origin }) => isFinal === true && ended === null && origin?.id === id))
+    throw new VedetteError("the data nodes had already stopped without archiving them");
 }
 
 /** Returns the only master. Throws if it or any other node may accept writes. */

@@ -72,7 +72,9 @@ import { runUpOnHostWithCredentials } from "./send-credentials.ts";
 import { readClusterId } from "./host-state-files.ts";
 import { checkStandbyConversion } from "./standby-conversion.ts";
 import { checkNewSourceName } from "./standby-source-check.ts";
-import { checkDowngrade } from "./deployed-build.ts";
+import { BUILD_FILE, BUILD_FILE_CONTENT, checkDowngrade } from "./deployed-build.ts";
+import { getRiskConsent } from "../lifecycle/eviction-check.ts";
+import { createReplacementPrompt } from "../standby/plan-standby-up.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
 export interface DeployingCommand {
@@ -110,6 +112,7 @@ export async function runDeployingCommand(
     if (!(await confirmUndoneChanges(invocation, preflight, comparison))) return 1;
     assertCommandCanApply(invocation, preflight, command);
     const conversion = await findConversionPrompt(invocation, preflight, command);
+    if (conversion !== null && options.yes === true) report(`warning: ${conversion.text}`);
     for (const warning of listHostWarnings(preflight)) report(`warning: ${warning}`);
     const removal = await planHostRemoval(invocation, preflight);
     // A host can test the configuration only with this version of Vedette.
@@ -119,7 +122,7 @@ export async function runDeployingCommand(
       return 1;
     const answers = await confirmCommand(invocation, preflight, command);
     if (typeof answers === "number") return answers;
-    if (conversion !== null && !answers.includes("--yes")) answers.push("--yes");
+    if (conversion !== null) answers.push("--replace-data", ...(answers.includes("--yes") ? [] : ["--yes"]));
     if (!(await confirmS3Credentials(invocation, preflight))) return 1;
     if (!(await confirmHostRemoval(invocation, removal))) return 1;
     const session = selectSession(preflight);
@@ -130,7 +133,7 @@ export async function runDeployingCommand(
     assertLocked();
     await uninstallRemovedHosts(preflight, removal, report);
     // The running nodes accept only the deployed addresses and credentials, so stop them before replacing those.
-    const downCode = mustStop ? await runOnHost(invocation, session, ["down"], { isPreparation: true }) : 0;
+    const downCode = mustStop ? await stopForRestart(invocation, preflight, session) : 0;
     if (downCode !== 0) return downCode;
     await deployFiles(preflight, report);
     assertLocked();
@@ -176,7 +179,7 @@ async function findConversionPrompt(
   { isUp }: DeployingCommand,
 ): Promise<ConfirmationPrompt | null> {
   const { io, topology } = invocation;
-  const prompt = await checkStandbyConversion(
+  const loss = await checkStandbyConversion(
     topology,
     hosts.map(({ session, deployed }) => ({
       deployed,
@@ -185,11 +188,24 @@ async function findConversionPrompt(
   );
   const warning = isUp === true ? await checkNewSourceName(topology, hosts, process.env) : null;
   if (warning !== null) io.log(`warning: ${warning}`);
-  if (prompt === null || isUp === true) return prompt;
+  if (loss === null) return null;
+  if (isUp === true) return createReplacementPrompt(topology, loss, getRiskConsent(invocation));
   throw createRefusalError(
     `deploying vedette.yaml: it changes standby.of, which only ${formatAdvice(vedette`up`)} can apply`,
     advise`run ${vedette`up`}`,
   );
+}
+
+/** Stops the cluster, and returns the exit code. A restart needs no archive, because its next archive run stores the last writes. */
+function stopForRestart(
+  invocation: WorkstationInvocation,
+  { hosts }: Preflight,
+  session: SshSession,
+): Promise<number> {
+  // The host runs its previous Vedette until the files are deployed, and that may lack the option.
+  const deployedBuild = hosts.find((host) => host.session === session)?.facts.contents[BUILD_FILE];
+  const flags = deployedBuild?.trim() === BUILD_FILE_CONTENT.trim() ? ["--accept", "unarchived-writes"] : [];
+  return runOnHost(invocation, session, ["down", ...flags], { isPreparation: true });
 }
 
 function selectsBinaries({ options }: WorkstationInvocation): boolean {

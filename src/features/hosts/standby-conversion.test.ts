@@ -17,12 +17,9 @@ it.each(["shop-1a2b3c4d", "shop"])("refuses standby.of %s on the hosts of that c
 });
 
 it.each([null, "shop-88888888"])(
-  "asks for the name before standby.of changes from %s",
+  "describes the replacement if standby.of changes from %s",
   async (deployedOf) => {
-    expect(await check("shop-99999999", deployedOf)).toEqual({
-      text: expect.stringContaining("replaced with that of shop-99999999"),
-      answer: "name",
-    });
+    expect(await check("shop-99999999", deployedOf)).toContain("replaced with that of shop-99999999");
   },
 );
 

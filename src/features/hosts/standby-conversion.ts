@@ -1,7 +1,6 @@
 import { createRefusalError } from "../../base/errors.ts";
 import { advise, setting, vedette } from "../../base/remedy.ts";
 import type { Topology } from "../../config/topology.ts";
-import type { ConfirmationPrompt } from "../../engine/operation.ts";
 import { formatOriginName } from "../backup/catalog/backup-ownership.ts";
 
 // A host refuses and asks too, but only after it has received the new file and the private key.
@@ -14,14 +13,14 @@ interface DeployedHost {
 }
 
 /**
- * Returns the question to ask before a deployment gives a started cluster a new `standby.of`, or null if it does not.
+ * Describes the effect of a deployment that gives a started cluster a new `standby.of`. Returns null if it does not.
  *
  * @throws {VedetteError} if that value can name the cluster itself, as in a copied file that still lists the source's hosts
  */
 export async function checkStandbyConversion(
   { name, standby }: Topology,
   hosts: readonly DeployedHost[],
-): Promise<ConfirmationPrompt | null> {
+): Promise<string | null> {
   if (standby === null) return null;
   const changed = hosts.filter(({ deployed }) => deployed !== null && deployed.standby?.of !== standby.of);
   const id = (await Promise.all(changed.map((host) => host.readClusterId()))).find((each) => each !== null);
@@ -32,6 +31,5 @@ export async function checkStandbyConversion(
       `making ${name} a standby of ${standby.of}: ${ownName} itself is deployed on these hosts`,
       advise`list the second site's machines in ${setting("hosts")}; if this cluster must follow another one, set ${setting("standby.of")} to that cluster's full name from ${vedette`backup list`}`,
     );
-  const text = `${ownName} will reject all writes, and its data will be replaced with that of ${standby.of}. Unless it is a standby already, each node keeps its present data as a safety copy.`;
-  return { text, answer: "name" };
+  return `${ownName} will reject all writes, and its data will be replaced with that of ${standby.of}. Unless it is a standby already, each node keeps its present data as a safety copy.`;
 }

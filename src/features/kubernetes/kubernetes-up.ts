@@ -29,11 +29,7 @@ import { publishEncryptedCa } from "./credential-secrets.ts";
 import { checkPodsCanResync } from "./restart-dry-run.ts";
 import { planStandbyDeployment } from "./standby-deployment.ts";
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
-import {
-  createImpactConfirmationPrompt,
-  type ConfirmationPrompt,
-  type Operation,
-} from "../../engine/operation.ts";
+import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
 import { describeRemovedProtections, listProtections } from "../../cluster/protections.ts";
 import { describeDurabilityLoss, toAppliedDurability } from "../../cluster/durability-change.ts";
@@ -45,6 +41,7 @@ import {
   type ConfigRisk,
   type RiskConsent,
 } from "../lifecycle/eviction-check.ts";
+import { createReplacementPrompt } from "../standby/plan-standby-up.ts";
 import { createUpPrompt } from "../lifecycle/up.ts";
 import { assertChangedDefaultsChosen } from "../../config/changed-defaults.ts";
 
@@ -100,8 +97,9 @@ export const startPodsOperation: Operation<
     const risks = await listPodConfigRisks(topology);
     const riskPrompt = createUpPrompt(topology, { force: null, consent }, risks);
     const loss = (await planStandbyDeployment(topology))?.loss ?? null;
-    const question: ConfirmationPrompt | null =
-      loss === null ? riskPrompt : { text: [loss, riskPrompt?.text ?? []].flat().join(" "), answer: "name" };
+    const question =
+      loss === null ? riskPrompt : createReplacementPrompt(topology, loss, consent, riskPrompt);
+    if (loss !== null) report(`warning: ${loss}`);
     for (const { name, text } of risks) if (consent.accepted.includes(name)) report(`warning: ${text}`);
     const evictsKeys = risks.some(({ name }) => name === "eviction");
     return { plan: { evictsKeys, replacesData: loss !== null }, question };

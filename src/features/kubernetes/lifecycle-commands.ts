@@ -17,6 +17,7 @@ import { previewDeployChanges } from "../../runtimes/kubernetes/deploy.ts";
 import { KubectlOperation } from "../../runtimes/kubernetes/kubectl.ts";
 import { loadRequestedCredentials } from "../backup/credentials/load-credentials.ts";
 import { prepareCredentialSecrets } from "./credential-secrets.ts";
+import { planStandbyDeployment } from "./standby-deployment.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderRestartResult, renderRestartPlan, parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { assertSingleUpgradeTarget } from "../upgrade/upgrade-command.ts";
@@ -24,7 +25,8 @@ import { printJson } from "../../terminal/io.ts";
 import { formatPreflight, reportPreflightRefusal } from "../upgrade/preflight/render-preflight.ts";
 import { runInSupervisorPod, createUnsupportedOnKubernetesError } from "./pod-exec.ts";
 import { describeEvictionSettings } from "../lifecycle/up-command.ts";
-import { formatArchiveOutcome } from "../lifecycle/archive-before-stop.ts";
+import { formatArchiveOutcome, hasArchiveFailed } from "../lifecycle/archive-before-stop.ts";
+import { getStopConsent } from "../lifecycle/stop-risks.ts";
 import { getRiskConsent } from "../lifecycle/eviction-check.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
@@ -38,8 +40,14 @@ export interface KubernetesUpPlanJson extends JsonHeader {
  * Implements `vedette up` on Kubernetes: applies the cluster's objects and prints its status. Returns 1 if
  * the cluster does not become healthy.
  */
-export async function runKubernetesUpCommand(invocation: WorkstationInvocation): Promise<number> {
+export async function runKubernetesUpCommand(
+  invocation: WorkstationInvocation,
+  argv: readonly string[],
+): Promise<number> {
   const { io, topology, options } = invocation;
+  // Helm has deployed the standby, which waits only for this consent.
+  if (options.replaceData === true && topology.kubernetes.helmRelease !== null)
+    return runInSupervisorPod(invocation, argv);
   if (options.forceMaster !== undefined)
     throw createUnsupportedOnKubernetesError(
       "up --force-master",
@@ -59,6 +67,8 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
     const changes = await previewDeployChanges(topology);
     for (const { text } of await listPodConfigRisks(topology)) io.log(`warning: ${text}`);
     for (const warning of await listDeploymentWarnings(topology)) io.log(`warning: ${warning}`);
+    const loss = (await planStandbyDeployment(topology))?.loss ?? null;
+    if (loss !== null) io.log(`warning: ${loss}`);
     if (options.json === true)
       printJson(io, { schema: 1, cluster: topology.name, changes } satisfies KubernetesUpPlanJson);
     else io.out(changes.join("\n") || "no changes: the Kubernetes objects match vedette.yaml");
@@ -129,11 +139,13 @@ export function runKubernetesDownCommand(invocation: WorkstationInvocation): Pro
       "down --force",
       "omit --force: Kubernetes kills pods that do not exit within their grace period",
     );
-  return runOperationInCli(invocation, createRemoteContext(invocation), stopPodsOperation, null, {
+  const consent = getStopConsent(invocation.options.accept, {});
+  return runOperationInCli(invocation, createRemoteContext(invocation), stopPodsOperation, consent, {
     plan: ({ isPersistent }) =>
       `${invocation.topology.backup.pointInTime ? "reject writes and archive the last ones, then " : ""}stop the supervisor, Sentinel and data node pods, and ${isPersistent ? "keep their volumes" : "delete their data"}`,
     result: ({ retainedData, isArchiveComplete }) =>
       `${invocation.topology.name} is down; ${retainedData}.${formatArchiveOutcome(isArchiveComplete)} To start it again, run ${formatAdvice(vedette`up`)}`,
+    hasFailed: ({ isArchiveComplete }) => hasArchiveFailed(isArchiveComplete, consent),
   });
 }
 

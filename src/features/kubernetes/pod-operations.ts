@@ -15,6 +15,10 @@ import { proposePodRestart } from "./restart-dry-run.ts";
 import { isDeployedStandby } from "./standby-deployment.ts";
 import { parseErrorDocument } from "../../base/reported-error.ts";
 import { formatArchiveWarning, type ShutdownArchiveOutcome } from "../lifecycle/archive-before-stop.ts";
+import { createPendingFailoverRefusal } from "../lifecycle/pending-failover.ts";
+import { createArchiveRefusal, type StopConsent } from "../lifecycle/stop-risks.ts";
+import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
+import type { KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
 import type { DownResult } from "../lifecycle/down.ts";
 import type { RestartResult } from "../lifecycle/restart.ts";
 
@@ -68,20 +72,25 @@ export const restartPodsOperation: Operation<
 };
 
 /** Stops all pods and keeps their persistent volumes. Asks first if the storage is ephemeral. */
-export const stopPodsOperation: Operation<null, { isPersistent: boolean }, DownResult, KubectlContext> = {
+export const stopPodsOperation: Operation<
+  StopConsent,
+  { isPersistent: boolean },
+  DownResult,
+  KubectlContext
+> = {
   propose: async ({ topology }) => {
     const isPersistent = await hasPersistentVolumes(topology);
     const text = `${topology.name} uses ephemeral storage, so stopping its pods deletes all data, the history and any backups in the supervisor's pod.`;
     return { plan: { isPersistent }, question: isPersistent ? null : { text, answer: "name" } };
   },
-  run: async (ctx, _, { isPersistent }) => {
+  run: async (ctx, consent, { isPersistent }) => {
     const startedAt = performance.now();
     let isArchiveComplete: boolean | null = null;
     await scaleClusterToZero(ctx.topology, async () => {
       // A standby has no schedule and no archive, and refuses both commands.
       if (await isDeployedStandby(ctx.topology).catch(() => false)) return;
+      isArchiveComplete = await prepareStopInPod(ctx, consent);
       await cancelScheduleInPod(ctx);
-      if (ctx.topology.backup.pointInTime) isArchiveComplete = await completeArchiveInPod(ctx);
     });
     return {
       state: "down",
@@ -94,27 +103,53 @@ export const stopPodsOperation: Operation<null, { isPersistent: boolean }, DownR
   },
 };
 
-/** Archives the last writes, and returns `DownResult.isArchiveComplete`. Only warns on failure. */
-async function completeArchiveInPod({ topology, report }: KubectlContext): Promise<boolean | null> {
-  const action = "archiving the last writes";
-  try {
-    if ((await new KubectlOperation(topology, action).listNames("pods", "redis")).length === 0) return null;
-    report(action);
-    const output = await runInSupervisorPod(
-      topology,
-      action,
-      "backup",
-      "archive",
-      "--before-scale-down",
-      "--json",
-    );
-    const { isComplete, failure } = JSON.parse(output) as ShutdownArchiveOutcome;
-    if (failure !== null) report(formatArchiveWarning(failure));
-    return isComplete;
-  } catch (error) {
-    report(formatArchiveWarning(describeError(error)));
-    return false;
+/** The annotation of the data nodes' StatefulSet that has the last `DownResult.isArchiveComplete`. No pod can check that later. */
+const ARCHIVE_COMPLETE_ANNOTATION = "vedette.io/archive-complete";
+
+/**
+ * Waits for a pending failover, archives the last writes, and returns `DownResult.isArchiveComplete`.
+ * @throws {VedetteError} if the stop has a risk that the user has not accepted
+ */
+async function prepareStopInPod(
+  { topology, report }: KubectlContext,
+  { accepted }: StopConsent,
+): Promise<boolean | null> {
+  const { name, backup } = topology;
+  const action = backup.pointInTime ? "archiving the last writes" : "checking for a pending failover";
+  const kubectl = new KubectlOperation(topology, action);
+  const dataNodes = getKubernetesObjectName(name, "redis");
+  if ((await kubectl.listNames("pods", "redis")).length === 0) {
+    const set = (await kubectl.find("statefulset", dataNodes)) as KubernetesObject | null;
+    const recorded = set?.metadata.annotations?.[ARCHIVE_COMPLETE_ANNOTATION];
+    return backup.pointInTime && recorded !== undefined ? recorded === "true" : null;
   }
+  report(action);
+  const command = ["backup", "archive", "--before-scale-down", "--json"];
+  const { isComplete, failure, isServing, pendingFailover } = await runInSupervisorPod(
+    topology,
+    action,
+    ...command,
+  )
+    .then((output) => JSON.parse(output) as ShutdownArchiveOutcome)
+    .catch((error: unknown): ShutdownArchiveOutcome =>
+      backup.pointInTime
+        ? { isComplete: false, failure: describeError(error), isServing: true }
+        : { isComplete: null, failure: null },
+    );
+  if (pendingFailover !== undefined && !accepted.includes("lost-writes"))
+    throw createPendingFailoverRefusal(`stopping cluster ${name}`, pendingFailover);
+  if (failure !== null && isServing === true && !accepted.includes("unarchived-writes"))
+    throw createArchiveRefusal(name, failure);
+  if (failure !== null) report(formatArchiveWarning(failure));
+  if (isComplete !== null)
+    await kubectl.run([
+      "annotate",
+      "--overwrite",
+      "statefulset",
+      dataNodes,
+      `${ARCHIVE_COMPLETE_ANNOTATION}=${isComplete}`,
+    ]);
+  return isComplete;
 }
 
 /**

@@ -1,7 +1,8 @@
 import { existsSync } from "node:fs";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { formatArchiveOutcome } from "./archive-before-stop.ts";
+import { formatArchiveOutcome, hasArchiveFailed } from "./archive-before-stop.ts";
+import { getStopConsent } from "./stop-risks.ts";
 import { downOperation, cleanOperation } from "./down.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -12,13 +13,15 @@ import { renderPlanSteps } from "../../terminal/render-steps.ts";
 export async function runDownCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openPasswordOptionalContext(io, options);
-  const request = { force: options.force === true };
+  const consent = getStopConsent(options.accept, process.env);
+  const request = { force: options.force === true, consent };
   const excluded = options.excludeHost ?? [];
   const exception = excluded.length === 0 ? "" : `, except on ${excluded.join(", ")}`;
   return runOperationInCli(invocation, ctx, downOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("down", steps, colors),
     result: ({ seconds, retainedData, isArchiveComplete }) =>
       `${ctx.topology.name} stopped in ${seconds.toFixed(1)} s${exception}; ${retainedData}.${formatArchiveOutcome(isArchiveComplete)} To start it again, run ${formatAdvice(vedette`up`)}`,
+    hasFailed: ({ isArchiveComplete }) => hasArchiveFailed(isArchiveComplete, consent),
   });
 }
 

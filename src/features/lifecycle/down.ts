@@ -9,6 +9,9 @@ import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { describeRetainedData, planDown, assertDataFilesExist } from "./plan-down.ts";
 import { shouldCompleteArchive, ShutdownArchiver } from "./archive-before-stop.ts";
+import { findPendingFailover } from "./pending-failover-decision.ts";
+import { createPendingFailoverRefusal, waitForPendingFailover } from "./pending-failover.ts";
+import { canStopDespite, NO_STOP_CONSENT, type StopConsent } from "./stop-risks.ts";
 import { recordStoppedFiles } from "./stopped-files.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { runSteps } from "../../engine/step-runner.ts";
@@ -27,23 +30,28 @@ export interface DownResult {
   retainedData: string;
   /**
    * True if the archive has every acknowledged write, and false if it may lack the last ones. Null without
-   * `backup.pointInTime`, with `--force`, on a standby, and if no data node was running.
+   * `backup.pointInTime`, with `--force`, on a standby, and if the cluster has never started.
    */
   isArchiveComplete: boolean | null;
 }
 
+interface DownRequest {
+  force: boolean;
+  consent: StopConsent;
+}
+
 /** Stops the cluster. With `force`, it kills the processes instead of stopping them cleanly. */
-export const downOperation: Operation<{ force: boolean }, { steps: Step[] }, DownResult> = {
+export const downOperation: Operation<DownRequest, { steps: Step[] }, DownResult> = {
   // Plan the steps here only for display. There is no confirmation prompt, `run` plans them itself, and an
   // observation costs 0.5 s.
   propose: async (ctx, { force }, isShown) => ({
     plan: { steps: isShown ? await getDownSteps(ctx, force) : [] },
     question: null,
   }),
-  run: async (ctx, { force }) => {
+  run: async (ctx, { force, consent }) => {
     const startedAt = ctx.clock.monotonic();
-    const archiver = new ShutdownArchiver();
-    const steps = await bringClusterDown(ctx, force, archiver);
+    const archiver = new ShutdownArchiver(consent);
+    const steps = await bringClusterDown(ctx, force, archiver, consent);
     await cancelScheduleAfterStop(ctx);
     const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
     const retainedData = describeRetainedData(ctx.topology, steps);
@@ -133,11 +141,25 @@ export async function bringClusterDown(
   ctx: Context,
   force: boolean,
   archiver?: ShutdownArchiver,
+  consent: StopConsent = NO_STOP_CONSENT,
 ): Promise<Step[]> {
+  const { topology, runtime } = ctx;
   return withLease(ctx, "down", "stop", async (lease) => {
-    const { steps, snapshot } = await prepareDown(ctx, force, archiver !== undefined);
+    const prepare = () => prepareDown(ctx, force, archiver !== undefined);
+    let { steps, snapshot } = await prepare();
+    if (!force && findPendingFailover(topology, snapshot) !== null) {
+      await waitForPendingFailover(ctx, snapshot, consent.isServiceStop);
+      ({ steps, snapshot } = await prepare());
+      const pending = findPendingFailover(topology, snapshot);
+      if (pending?.hasCrashed === true && !canStopDespite(consent, "lost-writes"))
+        throw createPendingFailoverRefusal(`stopping cluster ${topology.name}`, pending);
+    }
     await runSteps(ctx, "down", lease, steps, { executors: archiver?.executors ?? {} });
     if (!force) await recordStoppedFiles(ctx, snapshot);
+    // No data node was running. A repeated `down` must not succeed where the first one has failed.
+    const hasArchive = topology.backup.pointInTime && snapshot.standby === undefined;
+    if (!force && hasArchive && archiver?.isComplete === null && runtime.stateDirectory.wasStarted())
+      await archiver.finish(ctx, "checking that the archive has the last writes");
     return steps;
   });
 }

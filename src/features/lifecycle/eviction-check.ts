@@ -35,6 +35,8 @@ export interface RiskConsent {
   accepted: readonly RiskName[];
   /** True if `up` asks about the other risks, instead of refusing. */
   canAsk: boolean;
+  /** True with `--replace-data`, which lets `--yes` confirm that a standby replaces the cluster's data. */
+  mayReplaceData?: boolean;
 }
 
 const RISK_SUMMARIES: Record<RiskName, { effect: string; keys: string }> = {
@@ -62,7 +64,11 @@ export function getRiskConsent({ io, options }: Pick<Invocation, "io" | "options
     });
   });
   const isAttended = options.yes !== true && (io.interactive || options.dryRun === true);
-  return { accepted, canAsk: isAttended || options.confirmed !== undefined };
+  return {
+    accepted,
+    canAsk: isAttended || options.confirmed !== undefined,
+    mayReplaceData: options.replaceData === true,
+  };
 }
 
 /**

@@ -20,6 +20,8 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import { planPreserveOtherNodesData, planNodeStart } from "./plan-up.ts";
 import { assertDataFilesExist, planSaveBeforeStop } from "./plan-down.ts";
 import { isActingMaster, listStartupImpacts, listStopImpacts } from "./lifecycle-impacts.ts";
+import { findPendingFailover } from "./pending-failover-decision.ts";
+import { createPendingFailoverRefusal } from "./pending-failover.ts";
 import { assertDataDirsPresent } from "./start-preconditions.ts";
 import { assertFilesMatchLastStop } from "./stopped-files.ts";
 import { assertServerCanLoadData } from "./data-compatibility.ts";
@@ -205,6 +207,9 @@ async function planNodeStop(
 ): Promise<Step[]> {
   requireNode(ctx.topology, id);
   if (!force) await assertStopKeepsData(ctx, snapshot, [id]);
+  const pending = force ? null : findPendingFailover(ctx.topology, snapshot);
+  if (pending?.hasCrashed === true && pending.candidates.every((node) => node === id))
+    throw createPendingFailoverRefusal(`stopping ${id}`, pending, vedette`stop ${id} --force`);
   const isLast = snapshot.nodes.every(({ node, state }) => node === id || state !== "up");
   if (!force && isLast && ctx.runtime.isLocal)
     assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.nodeRecords.read());

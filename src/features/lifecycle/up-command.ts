@@ -61,7 +61,8 @@ export async function runUpCommand(
   const variant = await selectVariant(ctx);
   const operation = withGeneratedSecrets(invocation, variant.operation, installSecrets);
   return runOperationInCli(invocation, ctx, operation, request, {
-    plan: ({ steps }, colors) => renderPlanSteps("up", steps, colors),
+    plan: ({ steps, warning }, colors) =>
+      renderPlanSteps("up", steps, colors) + (warning === undefined ? "" : `warning: ${warning}\n`),
     result: ({ steps, ms, snapshot }, colors) =>
       variant.render?.(snapshot) ??
       renderUpSummary(ctx.topology, snapshot, {

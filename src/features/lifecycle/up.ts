@@ -205,7 +205,13 @@ interface UpResult {
   status: StatusJson;
 }
 
-export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult, Context, StatusJson> = {
+interface UpPlan {
+  steps: Step[];
+  /** Only if a new `standby.of` replaces the cluster's data: a description of that. */
+  warning?: string;
+}
+
+export const upOperation: Operation<UpOptions, UpPlan, UpResult, Context, StatusJson> = {
   propose: async (ctx, request, isShown) => {
     assertStateDirPresent(ctx.topology, `starting cluster ${ctx.topology.name}`);
     assertDefaultsUnchanged(ctx);

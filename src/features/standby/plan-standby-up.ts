@@ -1,8 +1,10 @@
-import { createRefusalError } from "../../base/errors.ts";
+import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { StandbyRecord } from "../../cluster/standby-status.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
+import type { ConfirmationPrompt } from "../../engine/operation.ts";
 import type { Step, StepKind } from "../../engine/steps.ts";
+import type { RiskConsent } from "../lifecycle/eviction-check.ts";
 
 /**
  * What `up` does with a cluster.
@@ -34,6 +36,30 @@ export function selectUpMode({ name, standby }: Topology, record: StandbyRecord 
  */
 export function describeDataReplacement({ name }: Topology, source: string, isStandby: boolean): string {
   return `${name} will reject all writes, and its data will be replaced with that of ${source}.${isStandby ? "" : " Each node keeps its present data as a safety copy."}`;
+}
+
+/**
+ * Returns the question before a conversion replaces data. `--yes` alone is no answer, because a script passes it whatever the
+ * file says.
+ *
+ * @param loss the sentences that describe the replacement
+ * @param other another question of the same command
+ * @throws {UsageError} if the user has not passed `--replace-data`, and cannot be asked
+ */
+export function createReplacementPrompt(
+  { name }: Topology,
+  loss: string,
+  consent: RiskConsent | undefined,
+  other: ConfirmationPrompt | null = null,
+): ConfirmationPrompt {
+  if (consent?.canAsk === true || consent?.mayReplaceData === true)
+    return { text: other === null ? loss : `${loss} ${other.text}`, answer: "name" };
+  throw new UsageError(
+    `applying vedette.yaml to ${name}: standby.of is new, and --yes alone does not confirm its effect\n  ${loss}\n  nothing was changed`,
+    {
+      next: advise`to keep the data, undo the edit of ${setting("standby.of")} in ${CONFIG_FILE}; to replace it, run ${vedette`up --replace-data --yes`}`,
+    },
+  );
 }
 
 /** The steps of an ordinary start that need neither a master nor Sentinels. */

@@ -2,6 +2,7 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { summarizeStandby } from "../../cluster/standby-summary.ts";
+import { isInSupervisorPod } from "../../config/load-topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { withLease } from "../../engine/context.ts";
 import { nullIfDamaged } from "../../engine/damaged-records.ts";
@@ -14,7 +15,7 @@ import { selectUpMode } from "./plan-standby-up.ts";
 
 /** Implements `vedette up`, for a standby and for an ordinary cluster. */
 export async function runUpOrStandbyCommand(invocation: Invocation): Promise<number> {
-  if (invocation.options.replaceData === true)
+  if (invocation.options.replaceData === true && isInSupervisorPod())
     return (await import("./replace-data-command.ts")).runReplaceDataCommand(invocation);
   return runUpWithCredentialsCommand(invocation, (input, installSecrets) =>
     runUpCommand(input, installSecrets, async ({ topology, runtime }): Promise<UpVariant> => {

@@ -3,7 +3,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import type { StandbyRecord } from "../../cluster/standby-status.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { createDestructiveImpact, type ConfirmationPrompt } from "../../engine/operation.ts";
+import { createDestructiveImpact } from "../../engine/operation.ts";
 import { assertHostsAvailable, assertStopKeepsData } from "../../engine/preconditions.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import { describeVisibleSteps, type Step } from "../../engine/steps.ts";
@@ -11,7 +11,12 @@ import { STANDBY_RECORD } from "../../state/standby-records.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { getStartupSteps, getUpSteps, summarizeUp, upOperation, type UpOptions } from "../lifecycle/up.ts";
 import { planStopNodes } from "../restore/plan-restore.ts";
-import { describeDataReplacement, planStandbyStart, selectUpMode } from "./plan-standby-up.ts";
+import {
+  createReplacementPrompt,
+  describeDataReplacement,
+  planStandbyStart,
+  selectUpMode,
+} from "./plan-standby-up.ts";
 import { openSourceStore, resolveSourceName } from "./source-archive.ts";
 import { createSourceRefusal, findSourceProblem } from "./source-check.ts";
 import { standbyExecutors, waitUntilCaughtUp } from "./standby-executors.ts";
@@ -30,14 +35,14 @@ export const standbyUpOperation: typeof upOperation = {
     const record = await getNextRecord(ctx);
     if (record.phase === "converting") await assertCanReadSource(ctx, record.source);
     const loss = record.phase === "converting" ? await describeConversion(ctx, record) : null;
-    const prompt: ConfirmationPrompt | null =
-      loss === null ? question : { text: [loss, question?.text ?? []].flat().join(" "), answer: "name" };
+    const prompt =
+      loss === null ? question : createReplacementPrompt(ctx.topology, loss, request.consent, question);
     // The plan carries the record, so that the source stays the one that the operator has confirmed.
     const steps = [
       ...(await planConversion(ctx, record)),
       ...(isShown ? await planStart(ctx, request, record, getUpSteps) : []),
     ];
-    return { plan: { steps }, question: prompt };
+    return { plan: { steps, ...(loss !== null && { warning: loss }) }, question: prompt };
   },
   preview: async (ctx, _, { steps }) => {
     const record = findRecord(steps);

@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { parseArchiveChainManifest } from "../../../src/features/archive/archive-chain.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
@@ -68,7 +68,7 @@ it.each([1, 0])(
     expect(chains).toMatchObject([{ ended: null, intervalMs: 3_600_000 }]);
     expect(chains[0]!.until).toBeGreaterThanOrEqual(rejectedAt);
 
-    expect(JSON.parse((await run("down", "--json")).out).isArchiveComplete).toBeNull();
+    expect(JSON.parse((await run("down", "--json")).out).isArchiveComplete).toBe(true);
     await run("backup", "archive");
     expect(listFinalChains()).toEqual(chains);
 
@@ -93,22 +93,55 @@ it("marks a new chain if the archived node has crashed, and clears the mark with
   expect(listFinalChains()).toEqual([]);
 });
 
-it("warns and still stops if the store fails, and completes the archive as advised", async () => {
-  const { cluster, run, listFinalChains, readArchivedCounter } = await startCluster({ supervisor: false });
+/** Starts a cluster whose store is unavailable, and whose archive lacks the value 7 of `counter`. */
+async function startWithoutStore() {
+  const started = await startCluster({ supervisor: false });
+  const { cluster } = started;
   const [dir, away] = [cluster.topology.backup.dir, join(cluster.dir, "unmounted")];
   renameSync(dir, away);
   mkdirSync(dir);
   await cluster.writeReplicated("counter", "7");
-  const { out, err } = await run("down");
-  expect(err).toMatch(/warning: could not archive the last writes: .*is its disk mounted/);
-  expect(out).toContain("The archive may lack the last writes");
-  expect((await cluster.runtime.nodes.inspect()).filter(({ pid }) => pid !== null)).toEqual([]);
-  rmdirSync(dir);
-  renameSync(away, dir);
-  expect(listFinalChains()).toEqual([]);
-  await run("up");
+  return {
+    ...started,
+    restoreStore: () => {
+      rmdirSync(dir);
+      renameSync(away, dir);
+    },
+    listRunning: async () => (await cluster.runtime.nodes.inspect()).filter(({ pid }) => pid !== null),
+  };
+}
+
+it("refuses down while the store fails, and archives the last writes once it is back", async () => {
+  const { cluster, run, master, restoreStore, readArchivedCounter } = await startWithoutStore();
+  const { code, err } = await runVedetteAsync(cluster.dir, "down");
+  expect(code).toBe(1);
+  expect(err).toMatch(/is its disk mounted.*nothing was changed[^]*down --accept unarchived-writes/);
+  expect(await cluster.call(master, "INCR", "counter")).toBe(8);
+  restoreStore();
   expect(JSON.parse((await run("down", "--json")).out).isArchiveComplete).toBe(true);
+  expect(await readArchivedCounter()).toBe(8);
+});
+
+it("stops without the store if the risk is accepted, and fails every later down until the archive is complete", async () => {
+  const { cluster, run, restoreStore, listRunning, readArchivedCounter } = await startWithoutStore();
+  expect((await run("down", "--accept", "unarchived-writes")).out).toContain("may lack the last writes");
+  expect(await listRunning()).toEqual([]);
+  expect((await runVedetteAsync(cluster.dir, "down")).code).toBe(1);
+  restoreStore();
+  const repeated = await runVedetteAsync(cluster.dir, "down");
+  expect([repeated.code, repeated.out]).toEqual([1, expect.stringMatching(/run .*up.* and .*down.* again/)]);
+  await run("up");
+  await run("down");
   expect(await readArchivedCounter()).toBe(7);
+});
+
+it("stops without the store if systemd stops the unit, and exits with 1", async () => {
+  const { cluster, listRunning } = await startWithoutStore();
+  vi.stubEnv("SERVICE_RESULT", "success");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { code, out } = await runVedetteAsync(cluster.dir, "down");
+  expect([code, out]).toEqual([1, expect.stringContaining("may lack the last writes")]);
+  expect(await listRunning()).toEqual([]);
 });
 
 it("keeps the fences and the mark while a supervisor runs before a scale-down, and ends them if no stop follows", async () => {

@@ -218,7 +218,7 @@ it("recovers from a damaged record as its error advises, before and after a prom
     expect([code, err]).toEqual([1, expect.stringContaining("delete that file")]);
     rmSync(record);
     editFile();
-    await runAt(standby, "up", "--yes");
+    await runAt(standby, "up", "--replace-data", "--yes");
     await runAt(standby, "health", "--wait", "60s");
   };
   await followAdvice();

@@ -80,7 +80,7 @@ it("starts a standby, promotes it after a loss, and moves back with the commands
 
   await runAt(second, "backup", "archive");
   configureStandby(first, await findName(second, first), identity);
-  await runAt(first, "up", "--yes");
+  await runAt(first, "up", "--replace-data", "--yes");
   expect(await callMaster(second, "INCR", "order")).toBe(3);
   await runSection("Move to the standby and back", { source: second, standby: first });
   expect(await callMaster(first, "GET", "order")).toBe("3");

@@ -61,7 +61,7 @@ it("loses no write in a planned move and the move back, and keeps the old site's
   editConfig(first, (yaml) => `${yaml}\nstandby: { of: ${second.topology.name} }\n`);
   const unconfirmed = await runVedetteAsync(first.dir, "up");
   expect([unconfirmed.code, unconfirmed.err]).toEqual([2, expect.stringContaining("--yes")]);
-  await runAt(first, "up", "--yes");
+  await runAt(first, "up", "--replace-data", "--yes");
   const copies = async () => JSON.parse(await runAt(first, "backup", "list", "--json")).safetyCopies;
   await waitFor("a safety copy on each node", async () => (await copies()).length === 3, {
     timeoutMs: 30_000,
@@ -88,7 +88,7 @@ it("loses no write in a planned move and the move back, and keeps the old site's
   await runAt(second, "up");
   editConfig(second, (yaml) => yaml.replace("#standby:", "standby:"));
   await callMaster(first, "INCR", "n");
-  await runAt(second, "up", "--yes");
+  await runAt(second, "up", "--replace-data", "--yes");
   await waitForSameData(first, second);
 }, 400_000);
 
