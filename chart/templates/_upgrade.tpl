@@ -98,10 +98,8 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $ranks := dict "async" 0 "fenced" 1 "confirmed" 2 }}
 {{- $applied := dig "metadata" "annotations" "vedette.io/durability" "async" $configMap }}
 {{- $durability := include "vedette.durability" . }}
-{{- $isScaledDown := and (ge (dig "redis" "replicas" 2 $deployed | int) 2) (lt (int .Values.replica.replicas) 2) }}
-{{- $losesDefaultFence := and $isScaledDown (eq $applied "fenced") (not $desired.durability) }}
-{{- if and (lt (get $ranks $durability | int) (get $ranks $applied | int)) (not $losesDefaultFence) }}
-{{- $errors = append $errors (printf "config.durability: the durability would drop from %s to %s, so a failover could lose more writes. Restore that value or the profile. To accept the risk, first run `kubectl -n %s annotate configmap %s-topology vedette.io/durability-`" $applied $durability $namespace $name) }}
+{{- if lt (get $ranks $durability | int) (get $ranks $applied | int) }}
+{{- $errors = append $errors (printf "config.durability: the durability would drop from %s to %s, so a failover could lose more writes. Restore that value, the profile or replica.replicas. To accept the risk, first run `kubectl -n %s annotate configmap %s-topology vedette.io/durability-`" $applied $durability $namespace $name) }}
 {{- end }}
 
 {{- if $deployed }}

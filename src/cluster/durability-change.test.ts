@@ -1,15 +1,16 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../config/load-topology.ts";
-import { describeDurabilityLoss, toAppliedDurability } from "./durability-change.ts";
+import { describeDurabilityLoss, getEffectiveDurability } from "./durability-change.ts";
 
 const parse = (yaml: string) => parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml").topology;
 const describeEdit = (from: string, to: string) =>
-  describeDurabilityLoss(toAppliedDurability(parse(from)), parse(to));
+  describeDurabilityLoss(getEffectiveDurability(parse(from)), parse(to));
 
 it.each([
   ["durability: confirmed", "profile: cache", "confirmed to async"],
   ["durability: confirmed", "", "confirmed to fenced"],
   ["", "profile: cache", "fenced to async"],
+  ["", "redis: { replicas: 1 }", "fenced to async"],
   ["profile: store\nredis: { replicas: 1 }", "redis: { replicas: 1 }", "fenced to async"],
   ["durability: confirmed", "redis: { replicas: 1 }", "confirmed to async"],
   ["durability: confirmed", "durability: fenced", "confirmed to fenced"],
@@ -24,7 +25,7 @@ it.each([
 
 it.each([
   ["", "durability: confirmed"],
-  ["", "redis: { replicas: 1 }"],
+  ["", "durability: fenced\nredis: { replicas: 1 }"],
   ["durability: fenced", "profile: store"],
   ["durability: confirmed\nredis: { replicas: 4 }", "durability: confirmed"],
 ])("accepts the edit from %j to %j", (from, to) => {

@@ -1,5 +1,5 @@
 import type { Remedy } from "../base/remedy.ts";
-import type { AppliedDurability } from "../cluster/durability-change.ts";
+import type { Durability } from "../config/settings/durability.ts";
 import type { OperationKind, SupervisorStatus } from "../cluster/snapshot.ts";
 import type { PasswordSecretChanges } from "../cluster/maintenance-status.ts";
 import type { ClusterNode, NodeId } from "../config/topology.ts";
@@ -142,7 +142,7 @@ export interface StateDirectoryBinding {
   /** Returns true if a cluster was ever started from this state directory. */
   wasStarted(): boolean;
   /** Returns the effective durability level at the last `bind`, or null if none is recorded. */
-  getAppliedDurability(): AppliedDurability | null;
+  getAppliedDurability(): Durability | null;
   /** Returns the result of `listProtections` at the last `bind`. It is empty if none is recorded. */
   getAppliedProtections(): string[];
   /** Returns the `DEFAULTS_VERSION` of the last `bind`, or the current one for a new cluster. */

@@ -86,8 +86,9 @@ describe("Helm chart with an existing cluster", () => {
 
   it.each([
     ["redis-1", { replica: { replicas: 0 } }, /redis-1 is the master.*switchover --to redis-0/],
-    ["redis-0", { replica: { replicas: 0 } }, /^accepted$/],
-    ["redis-2", { replica: { replicas: 1 } }, /^accepted$/],
+    ["redis-0", { replica: { replicas: 0 } }, /^(?![^]*is the master)[^]*fenced to async/],
+    ["redis-2", { replica: { replicas: 1 } }, /fenced to async.*replica.replicas/],
+    ["redis-2", { replica: { replicas: 1 }, config: { durability: "fenced" } }, /^accepted$/],
     ["redis-2", { replica: { replicas: 3, persistence: { size: "2048Mi" } } }, /^accepted$/],
     ["redis-0", { tls: { existingSecret: "custom-tls" } }, /tls.existingSecret: .*helm uninstall/],
     ["redis-0", { engine: "valkey" }, /engine: .*Set this value to redis/],

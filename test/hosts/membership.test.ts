@@ -101,7 +101,8 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
   it("turns a data host into a witness and back", async () => {
     await ensureMasterOn(first);
     setHosts(first, second, { ssh: third, witness: true });
-    await runWithoutLoss("up");
+    expect((await cluster.run("up", "--yes")).err).toContain("from fenced to async");
+    await runWithoutLoss("up", "--accept", "durability");
     await expectNoStaleEntries();
     await cluster.vedetteOn(third, "switchover", "--yes");
     setHosts(first, second, third);

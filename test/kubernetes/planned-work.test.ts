@@ -58,6 +58,7 @@ describe("planned work", () => {
 
   it("leaves nothing after a scale-down that removes the master", async () => {
     await cluster.ensureMaster("redis-2");
+    await cluster.kubectl("annotate", "configmap", "cache-topology", "vedette.io/durability-");
     await cluster.deployChart("upgrade", { ...UPGRADED, replica: { replicas: 1 } });
     await cluster.kubectl("wait", "--for=delete", "pod/cache-redis-2", "--timeout=3m");
     await cluster.waitForRollout();

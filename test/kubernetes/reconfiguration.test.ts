@@ -44,7 +44,7 @@ it("keeps the master and the data across a down and up that enables ACL users an
   const oldAddress = await getServiceAddress();
   await cluster.kubectl("delete", "services", "--all");
   expect(JSON.parse(await cluster.vedette("down", "--json"))).toMatchObject({ state: "down" });
-  cluster.configure("redis: { replicas: 1 }\n");
+  cluster.configure("durability: fenced\nredis: { replicas: 1 }\n");
   expectUpToRefuse("redis.replicas: 2 first");
 
   cluster.configure(ACL_CONFIG);

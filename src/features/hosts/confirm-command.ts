@@ -1,6 +1,6 @@
 import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { describeDurabilityLoss, toAppliedDurability } from "../../cluster/durability-change.ts";
+import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
 import { describeEviction, listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
 import { describeRemovedProtections, listProtections } from "../../cluster/protections.ts";
 import type { ConfirmationPrompt } from "../../engine/operation.ts";
@@ -101,7 +101,7 @@ export async function listDeploymentRisks(preflight: Preflight): Promise<ConfigR
   if (texts.length > 0) assertChangedDefaultsChosen(topology, Math.max(...texts.map(parseDefaultsVersion)));
   const losses = listClusterMembers(preflight.hosts).map(({ facts }) => {
     const deployed = parseDeployedConfig(topology.name, facts.contents["vedette.yaml"] ?? "", copies);
-    return describeDurabilityLoss(toAppliedDurability(deployed), topology);
+    return describeDurabilityLoss(getEffectiveDurability(deployed), topology);
   });
   return toConfigRisks({
     eviction: await getDeploymentEvictionWarning(preflight),

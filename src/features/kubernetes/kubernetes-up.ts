@@ -32,7 +32,7 @@ import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
 import { describeRemovedProtections, listProtections } from "../../cluster/protections.ts";
-import { describeDurabilityLoss, toAppliedDurability } from "../../cluster/durability-change.ts";
+import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
 import { describeEviction, listMemoryChanges } from "../../cluster/memory-change.ts";
 import {
   createRiskRefusal,
@@ -67,7 +67,7 @@ export async function listPodConfigRisks(topology: Topology): Promise<ConfigRisk
   assertChangedDefaultsChosen(topology, await readDeployedDefaultsVersion(topology));
   return toConfigRisks({
     eviction: await getPodEvictionWarning(deployed, topology),
-    durability: describeDurabilityLoss(toAppliedDurability(deployed), topology),
+    durability: describeDurabilityLoss(getEffectiveDurability(deployed), topology),
   });
 }
 

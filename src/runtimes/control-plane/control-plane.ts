@@ -151,13 +151,7 @@ export function createStateDirectoryBinding(
     describeAddressDrift,
     assertLogDirUsable: () => assertLogDirUsable(getLogSettingsOf(topology, "vedette"), paths),
     getAppliedProtections: () => readStateDirMarker(paths)?.protections ?? [],
-
-    getAppliedDurability() {
-      const marker = readStateDirMarker(paths);
-      if (marker?.durability === undefined) return null;
-      const dataNodes = marker.nodes.filter(({ id }) => !/(?:^|-)sentinel-/.test(id));
-      return { level: marker.durability, replicas: dataNodes.length - 1 };
-    },
+    getAppliedDurability: () => readStateDirMarker(paths)?.durability ?? null,
 
     getAppliedDefaultsVersion,
     adviseOnChangedDefaults: () => adviseOnChangedDefaults(topology, getAppliedDefaultsVersion()),

@@ -350,7 +350,11 @@ describe("configuration changes", () => {
       (each) => each.node === "redis-slave-2",
     )?.pid;
     editConfig((text) => text.replace("replicas: 2", "replicas: 1"));
-    const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
+    expect(await runVedetteInProcess(cluster.dir, "up", "--yes")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("from fenced to async"),
+    });
+    const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor", "--accept", "durability");
     expect(up.code, up.err).toBe(0);
     expect(up.err).toContain("redis-slave-2 stopped");
     expect(getProcessIdentity(removedPid ?? 0)).toBeNull();
