@@ -45,6 +45,15 @@ export interface DeployedConfig {
 
 type Mapping = Record<string, unknown>;
 
+/** Lists the names of the hosts whose entry in the workstation's file sets neither `address` nor `bind`. */
+export function listHostsWithDetectedAddress({ hosts }: Topology, text: string): string[] {
+  const entries = asMapping(parseYamlDocument(text, "vedette.yaml").value)["hosts"];
+  return hosts.flatMap(({ name }, index) => {
+    const { address, bind } = asMapping(Array.isArray(entries) ? entries[index] : null);
+    return address === undefined && bind === undefined ? name : [];
+  });
+}
+
 /**
  * Converts the workstation's `vedette.yaml` to the one for the hosts: sets each host's name and address, and points
  * the paths of local files to their copies. Drops comments, so that editing one changes nothing on the hosts.

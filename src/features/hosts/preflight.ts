@@ -5,7 +5,7 @@ import { isValidHost } from "../../config/names-and-addresses.ts";
 import { getSecretFilePath } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { ARCHITECTURES, ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
-import { parseDeployedConfig, readCopiedFile, renderDeployedConfig } from "./deployed-config.ts";
+import { listHostsWithDetectedAddress, parseDeployedConfig, readCopiedFile, renderDeployedConfig } from "./deployed-config.ts";
 import { findDeployedRevision } from "./deployment-revision.ts";
 import { readNetworkFacts, type InspectedHost } from "./host-facts.ts";
 import { inspectHost, type ConnectedHost } from "./host-inspection.ts";
@@ -22,6 +22,7 @@ import {
 import { getArchiveName, readReleaseArchive } from "./release-archive.ts";
 import type { SshSession } from "./ssh-session.ts";
 import { readLocalPackage, selectHostBuild, type HostBuild, type LocalPackage } from "./vedette-build.ts";
+import { checkDetectedAddresses } from "./public-address-checks.ts";
 import { selectAgentKey } from "./agent-key.ts";
 import { planMembershipChange, type MembershipChange } from "./plan-membership.ts";
 import { readUserText } from "../../base/user-files.ts";
@@ -53,13 +54,16 @@ const S3_VARIABLE = /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|(?:DEFAULT_)?REGION
 export async function runPreflight(
   topology: Topology,
   sessions: readonly SshSession[],
-  text?: string,
+  text = readUserText(topology.file ?? ""),
 ): Promise<Preflight> {
   const inspected = await runOnAllHosts(sessions, (session) => inspectHost(session, topology));
   const deployment = createDeployment(topology, inspected, process.env, text);
   const target = deployment.topology;
   const localPackage = readLocalPackage();
-  const problems = await checkHosts(target, inspected);
+  const problems = [
+    ...checkDetectedAddresses(target, listHostsWithDetectedAddress(topology, text)),
+    ...(await checkHosts(target, inspected)),
+  ];
   const releaseDir = process.env["VEDETTE_RELEASE_DIR"];
   const hosts = inspected.flatMap((host) => {
     const { machine } = host.facts;
