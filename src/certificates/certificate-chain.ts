@@ -7,6 +7,7 @@ import type { CertificateChain } from "./certificate-expiry.ts";
 import {
   getIssuerName,
   getSubjectName,
+  listHosts,
   isSignedBy,
   findKeyUsageProblem,
   findValidityPeriodProblem,
@@ -88,6 +89,7 @@ export function describeCertificateChain(
   return buildIssuerChain(presented, trusted).map((each) => ({
     name: getSubjectName(each),
     fingerprint: each.fingerprint256,
+    hosts: listHosts(each),
     notBefore: Date.parse(each.validFrom),
     notAfter: Date.parse(each.validTo),
   }));

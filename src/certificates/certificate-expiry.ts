@@ -5,6 +5,8 @@ export interface ChainCertificate {
   name: string;
   /** The SHA-256 fingerprint. */
   fingerprint: string;
+  /** Its DNS names and IP addresses. */
+  hosts?: string[];
   notBefore: number;
   notAfter: number;
 }

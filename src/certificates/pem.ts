@@ -45,7 +45,7 @@ export function parseCertificateInfo(pem: string): CertificateInfo {
 }
 
 /** Returns the DNS names and IP addresses of a certificate. Node.js escapes the commas within a name. */
-function listHosts({ subjectAltName }: X509Certificate): string[] {
+export function listHosts({ subjectAltName }: X509Certificate): string[] {
   return (subjectAltName ?? "")
     .split(", ")
     .flatMap((altName) => /^(?:DNS|IP Address):(.*)$/.exec(altName)?.[1] ?? []);

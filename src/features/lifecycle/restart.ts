@@ -22,6 +22,7 @@ import { listAllNodes, type NodeId } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { loadContextForRunningNodes, requireNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
+import { assertCertificateKeepsAddresses } from "../security/certificate-coverage.ts";
 import { bringClusterDown } from "./down.ts";
 import { assertNoConfigRisks } from "./eviction-check.ts";
 import { getLongDataLoadWarning } from "./restart-warnings.ts";
@@ -167,6 +168,7 @@ export async function assertReadyForRollingRestart(
         : advise`${remediation}; or ${alternative}`;
     throw createRefusalError(`${activity} one node at a time: ${missing[0]}`, next);
   }
+  assertCertificateKeepsAddresses(ctx, snapshot, activity);
   return snapshot;
 }
 

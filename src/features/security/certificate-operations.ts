@@ -12,6 +12,7 @@ import { checkRootCa } from "../../cluster/checks/certificate-checks.ts";
 import { createSnapshotWithTopology, listUnavailableNodes } from "../../cluster/cluster-view.ts";
 import { CERTIFICATE_RENEWAL_RECORD } from "../../state/state-records.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
+import { assertCertificateKeepsAddresses } from "./certificate-coverage.ts";
 
 /** A certificate stored on this host, and the certificate that its node currently serves. */
 export interface CertificateReport extends CertificateStatus {
@@ -52,6 +53,7 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
   const snapshot = await observeCluster(ctx);
   const rootCa = checkRootCa(createSnapshotWithTopology(ctx.topology, snapshot))?.finding;
   if (rootCa !== undefined) throw new VedetteError(`${action}: ${rootCa.message}`, { next: rootCa.remedy });
+  assertCertificateKeepsAddresses(ctx, snapshot, action);
   const unreachable = listUnavailableNodes(snapshot);
   // With a node down, the cluster could not be confirmed as settled after each Sentinel restart.
   if (unreachable.length > 0)

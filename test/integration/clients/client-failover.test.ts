@@ -159,7 +159,7 @@ describe("the client examples with a certificate that omits the nodes' addresses
     await cluster.up();
     await cluster.waitForConvergence();
     writeFiles(cluster.dir, await first.renew({ ...CERT_MANAGER_DEFAULTS, hosts: ["cache-master"] }));
-    const { code, err } = await runVedetteAsync(cluster.dir, "certs", "renew");
+    const { code, err } = await runVedetteAsync(cluster.dir, "restart", "--all-at-once", "--yes");
     expect(code, err).toBe(0);
     return cluster;
   });

@@ -53,7 +53,21 @@ it("refuses to renew while the nodes use a certificate at another path", async (
   });
 });
 
-it("restarts with a renewed certificate that is server-only and lacks the nodes' addresses", async () => {
+it("refuses to load a renewed certificate that omits a node's address, except in the advised full restart", async () => {
+  expect(await run("up")).toMatchObject({ code: 0 });
+  await waitForHealthSuccess(cluster.dir);
+  writeCertificateFiles(cluster.dir, await initialChain.renew({ hosts: ["redis.example.com"] }));
+  for (const command of [["certs", "renew"], ["restart", "--yes"]])
+    expect(await run(...command)).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/omits 127\.0\.0\.1.*nothing was changed[^]*restart --all-at-once/),
+    });
+  const { nodes } = await LiveCluster.open(cluster.dir).observe();
+  for (const { certificateChain } of nodes) expect(certificateChain?.[0]?.hosts).toContain("127.0.0.1");
+  expect(await run("restart", "--all-at-once", "--yes")).toMatchObject({ code: 0 });
+});
+
+it("renews and restarts with a server-only certificate if the present one lacks the nodes' addresses too", async () => {
   expect(await run("up")).toMatchObject({ code: 0 });
   await waitForHealthSuccess(cluster.dir);
   for (let i = 0; i < 2; i++) {
