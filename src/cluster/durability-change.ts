@@ -1,7 +1,4 @@
-import {
-  DURABILITY_LEVELS,
-  type Durability,
-} from "../config/settings/durability.ts";
+import { DURABILITY_LEVELS, type Durability } from "../config/settings/durability.ts";
 import type { Topology } from "../config/topology.ts";
 
 /**

@@ -191,7 +191,9 @@ it("removes the master's node and applies a changed setting without losing write
   await cluster.ensureMaster("redis-2");
   cluster.configure("redis: { replicas: 1, config: { maxmemory: 300mb } }\n");
   const reportsBefore = cluster.lostWriteCounts.length;
-  const { lost, longestGapMs } = await measureWritesDuring(cluster, () => cluster.vedette("up", "--accept", "durability"));
+  const { lost, longestGapMs } = await measureWritesDuring(cluster, () =>
+    cluster.vedette("up", "--accept", "durability"),
+  );
   expect(lost).toBe(0);
   expect(cluster.lostWriteCounts.slice(reportsBefore)).toEqual([]);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);

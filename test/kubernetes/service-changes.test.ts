@@ -36,7 +36,7 @@ it("moves the master Service without an outage when a scale-down removes the mas
   await cluster.ensureMaster("redis-2");
   const writer = await PodWriter.start(cluster, "!=", "master Service");
   await cluster.kubectl("annotate", "configmap", "cache-topology", "vedette.io/durability-");
-    await cluster.deployChart("upgrade", { ...VALUES, replica: { replicas: 1 } });
+  await cluster.deployChart("upgrade", { ...VALUES, replica: { replicas: 1 } });
   await cluster.kubectl("wait", "--for=delete", "pod/cache-redis-2", "--timeout=3m");
   await cluster.waitForUpdatedPods();
   await writer.waitForWrites();

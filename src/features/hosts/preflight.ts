@@ -5,7 +5,12 @@ import { isValidHost } from "../../config/names-and-addresses.ts";
 import { getSecretFilePath } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { ARCHITECTURES, ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
-import { listHostsWithDetectedAddress, parseDeployedConfig, readCopiedFile, renderDeployedConfig } from "./deployed-config.ts";
+import {
+  listHostsWithDetectedAddress,
+  parseDeployedConfig,
+  readCopiedFile,
+  renderDeployedConfig,
+} from "./deployed-config.ts";
 import { findDeployedRevision } from "./deployment-revision.ts";
 import { readNetworkFacts, type InspectedHost } from "./host-facts.ts";
 import { inspectHost, type ConnectedHost } from "./host-inspection.ts";

@@ -41,7 +41,10 @@ export interface RiskConsent {
 
 const RISK_SUMMARIES: Record<RiskName, { effect: string; keys: string }> = {
   eviction: { effect: "evict keys", keys: "size, profile, maxmemory or maxmemory-policy" },
-  durability: { effect: "lower the durability", keys: "durability, profile, min-replicas-to-write or the number of replicas" },
+  durability: {
+    effect: "lower the durability",
+    keys: "durability, profile, min-replicas-to-write or the number of replicas",
+  },
 };
 
 /** Lists the risks for the results of `describeEviction` and `describeDurabilityLoss`. */

@@ -20,7 +20,8 @@ export function assertCertificateKeepsAddresses(
   const supplied = runtime.certificates.read()?.find(({ owner }) => owner !== "ca");
   if (supplied === undefined) return;
   const dropped = listAllNodes(topology).flatMap(({ id, host, connectAddress }) => {
-    const { hosts = [] } = [...nodes, ...sentinels].find(({ node }) => node === id)?.certificateChain?.[0] ?? {};
+    const { hosts = [] } =
+      [...nodes, ...sentinels].find(({ node }) => node === id)?.certificateChain?.[0] ?? {};
     const missing = findHostsMissingFromCertificate(supplied, [host, connectAddress.host]);
     const alreadyMissing = findHostsMissingFromCertificate({ hosts }, missing);
     return missing.filter((address) => !alreadyMissing.includes(address));

@@ -57,7 +57,10 @@ it("refuses to load a renewed certificate that omits a node's address, except in
   expect(await run("up")).toMatchObject({ code: 0 });
   await waitForHealthSuccess(cluster.dir);
   writeCertificateFiles(cluster.dir, await initialChain.renew({ hosts: ["redis.example.com"] }));
-  for (const command of [["certs", "renew"], ["restart", "--yes"]])
+  for (const command of [
+    ["certs", "renew"],
+    ["restart", "--yes"],
+  ])
     expect(await run(...command)).toMatchObject({
       code: 1,
       err: expect.stringMatching(/omits 127\.0\.0\.1.*nothing was changed[^]*restart --all-at-once/),
