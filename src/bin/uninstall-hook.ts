@@ -5,12 +5,13 @@ import { SUPERVISOR_COMPONENT } from "../render/kubernetes/object-helpers.ts";
 import { KubernetesApi } from "../runtimes/kubernetes/kubernetes-api.ts";
 
 /** The timeout ends the command before its connection times out, so that it cannot fence the nodes after the hook has failed. */
-const SCRIPT = "exec timeout -k 5 110 vedette backup archive --before-scale-down --json";
+const SCRIPT = 'exec timeout -k 5 110 "$@"';
+const COMMAND = ["vedette", "backup", "archive", "--before-scale-down", "--json"];
 
 /** Archives the last writes before `helm uninstall` deletes the pods. See chart/templates/uninstall-hook.yaml. */
 async function main(namespace: string, supervisorPod: string): Promise<void> {
   const shell = new KubernetesApi(namespace).createShell(supervisorPod, SUPERVISOR_COMPONENT);
-  const output = await text(await shell("running the archiver", SCRIPT, []));
+  const output = await text(await shell("running the archiver", SCRIPT, COMMAND));
   const { isComplete, failure, pendingFailover } = JSON.parse(output) as ShutdownArchiveOutcome;
   if (pendingFailover !== undefined)
     throw new VedetteError(`the master ${pendingFailover.master} has crashed and has not been replaced`);

@@ -27,7 +27,7 @@ import {
 import { getArchiveName, readReleaseArchive } from "./release-archive.ts";
 import type { SshSession } from "./ssh-session.ts";
 import { readLocalPackage, selectHostBuild, type HostBuild, type LocalPackage } from "./vedette-build.ts";
-import { checkDetectedAddresses } from "./public-address-checks.ts";
+import { checkDetectedAddresses } from "./public-addresses.ts";
 import { selectAgentKey } from "./agent-key.ts";
 import { planMembershipChange, type MembershipChange } from "./plan-membership.ts";
 import { readUserText } from "../../base/user-files.ts";

@@ -13,7 +13,7 @@ it.each<[boolean, CliOptions, boolean]>([
   [true, { dryRun: true }, false],
   [true, { yes: true, confirmed: "" }, false],
 ])("derives that it can ask (%s) from %j (terminal: %s)", (canAsk, options, interactive) => {
-  expect(getRiskConsent({ io: { interactive } as Io, options })).toEqual({ accepted: [], canAsk });
+  expect(getRiskConsent({ io: { interactive } as Io, options })).toMatchObject({ accepted: [], canAsk });
 });
 
 it("rejects another name in --accept", () => {

@@ -29,6 +29,6 @@ export function assertCertificateKeepsAddresses(
   if (dropped.length === 0) return;
   throw createRefusalError(
     `${action}: ${supplied.file} omits ${[...new Set(dropped)].join(", ")}, which the present certificate has, so clients would reject the nodes`,
-    advise`issue a certificate with all node addresses, and run ${vedette`certs renew`}; if all clients verify another name, run ${vedette`restart --all-at-once`}`,
+    advise`issue a certificate with all node addresses, or, if all clients verify another name, run ${vedette`restart --all-at-once`}; then run ${vedette`certs renew`}`,
   );
 }

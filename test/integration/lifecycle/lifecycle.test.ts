@@ -345,7 +345,9 @@ describe("configuration changes", () => {
   });
 
   it("stops a removed node, keeps its data, and removes it from the Sentinels", async () => {
-    cluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
+    cluster = await LiveCluster.createAndStart(
+      "# the default durability:\nredis: { port: BASE, replicas: 2 }\n",
+    );
     const removedPid = (await cluster.runtime.nodes.inspect()).find(
       (each) => each.node === "redis-slave-2",
     )?.pid;

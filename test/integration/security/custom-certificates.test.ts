@@ -68,6 +68,7 @@ it("refuses to load a renewed certificate that omits a node's address, except in
   const { nodes } = await LiveCluster.open(cluster.dir).observe();
   for (const { certificateChain } of nodes) expect(certificateChain?.[0]?.hosts).toContain("127.0.0.1");
   expect(await run("restart", "--all-at-once", "--yes")).toMatchObject({ code: 0 });
+  expect(await run("certs", "renew")).toMatchObject({ code: 0 });
 });
 
 it("renews and restarts with a server-only certificate if the present one lacks the nodes' addresses too", async () => {

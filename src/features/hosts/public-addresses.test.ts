@@ -4,7 +4,7 @@ import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { listHostsWithDetectedAddress } from "./deployed-config.ts";
 import { createDeployment } from "./preflight.ts";
-import { checkDetectedAddresses } from "./public-address-checks.ts";
+import { checkDetectedAddresses } from "./public-addresses.ts";
 
 /** Checks a file whose first host has this entry, and accepts SSH at `sshAddress`. */
 function check(entry: string, sshAddress: string) {
@@ -20,7 +20,7 @@ it.each(["203.0.113.1", "172.32.0.1", "2001:db8::1"])(
   (address) => {
     const [problem, ...others] = check("a", address);
     expect([problem?.message, others]).toEqual([expect.stringContaining(`public address ${address}`), []]);
-    expect(check(/\{.*\}/.exec(formatAdvice(problem!.next))![0], address)).toEqual([]);
+    expect(check(/\{.*\}/.exec(formatAdvice(problem!.next!))![0], address)).toEqual([]);
   },
 );
 
