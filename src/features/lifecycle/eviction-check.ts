@@ -35,11 +35,16 @@ export interface RiskConsent {
   accepted: readonly RiskName[];
   /** True if `up` asks about the other risks, instead of refusing. */
   canAsk: boolean;
+  /** True with `--replace-data`, which lets `--yes` confirm that a standby replaces the cluster's data. */
+  mayReplaceData?: boolean;
 }
 
 const RISK_SUMMARIES: Record<RiskName, { effect: string; keys: string }> = {
   eviction: { effect: "evict keys", keys: "size, profile, maxmemory or maxmemory-policy" },
-  durability: { effect: "lower the durability", keys: "durability, profile or min-replicas-to-write" },
+  durability: {
+    effect: "lower the durability",
+    keys: "durability, profile, min-replicas-to-write or the number of replicas",
+  },
 };
 
 /** Lists the risks for the results of `describeEviction` and `describeDurabilityLoss`. */
@@ -62,7 +67,11 @@ export function getRiskConsent({ io, options }: Pick<Invocation, "io" | "options
     });
   });
   const isAttended = options.yes !== true && (io.interactive || options.dryRun === true);
-  return { accepted, canAsk: isAttended || options.confirmed !== undefined };
+  return {
+    accepted,
+    canAsk: isAttended || options.confirmed !== undefined,
+    mayReplaceData: options.replaceData === true,
+  };
 }
 
 /**
