@@ -2,7 +2,7 @@ import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { canBeRunning } from "../../cluster/host-status.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { START_FENCE_MIN_REPLICAS } from "../../config/settings/durability.ts";
+import { FENCE_SETTINGS } from "../../cluster/fence-settings.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { queryNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -26,9 +26,6 @@ const CATCH_UP_TIMEOUT_MS = 10_000;
 /** How long restart holds keep the fences, in ms. Kubernetes must stop the supervisor within that time. */
 const HOLD_MS = 60_000;
 
-/** A `min-replicas-max-lag` of 0 would disable the fence. */
-const FENCE = ["min-replicas-to-write", START_FENCE_MIN_REPLICAS, "min-replicas-max-lag", 10].map(String);
-
 /**
  * Makes every data node reject writes, archives the last ones, and marks the active chain as final.
  *
@@ -48,7 +45,7 @@ export async function archiveLastWrites(
   if (nodes.every(({ state, pid }) => state !== "up" && pid === null))
     return assertArchiveIsFinal(ctx, store);
   const running = nodes.filter(({ state }) => state === "up").map(({ node }) => node);
-  await Promise.all(running.map((node) => queryNode(ctx, node, "CONFIG", "SET", ...FENCE)));
+  await Promise.all(running.map((node) => queryNode(ctx, node, "CONFIG", "SET", ...FENCE_SETTINGS)));
   const master = requireFencedMaster(await observeCluster(ctx));
   const id = await archiveUpToOffset(ctx, store, master, signal);
   await withArchiveLock(ctx, signal, async () => {

@@ -5,6 +5,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { formatDuration } from "../../base/units.ts";
 import { isWritableMaster } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import { getReplacement } from "../../cluster/takeover-status.ts";
 import type { Topology } from "../../config/topology.ts";
 import { captureCliOutput } from "../../engine/cli-subprocess.ts";
 import { withLease, type Context } from "../../engine/context.ts";
@@ -19,12 +20,16 @@ const TIMEOUT_MS = { first: 5 * 60_000, last: 2 * 60_000 };
 /** The timeout of each run when systemd stops the cluster, in ms. It kills a user's units after 2 minutes. */
 const SERVICE_STOP_TIMEOUT_MS = 30_000;
 
+/** Returns true if the cluster extends an archive. That of a replaced cluster must keep its end. */
+export function isArchivingCluster({ backup }: Topology, snapshot: Snapshot): boolean {
+  return backup.pointInTime && snapshot.standby === undefined && getReplacement(snapshot) === null;
+}
+
 /** Returns true if a graceful `down` must archive the last writes. */
-export function shouldCompleteArchive({ backup }: Topology, { standby, nodes }: Snapshot): boolean {
+export function shouldCompleteArchive(topology: Topology, snapshot: Snapshot): boolean {
   return (
-    backup.pointInTime &&
-    standby === undefined &&
-    nodes.some(({ state, pid }) => state === "up" || pid !== null)
+    isArchivingCluster(topology, snapshot) &&
+    snapshot.nodes.some(({ state, pid }) => state === "up" || pid !== null)
   );
 }
 

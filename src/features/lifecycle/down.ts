@@ -8,7 +8,7 @@ import {
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { describeRetainedData, planDown, assertDataFilesExist } from "./plan-down.ts";
-import { shouldCompleteArchive, ShutdownArchiver } from "./archive-before-stop.ts";
+import { isArchivingCluster, shouldCompleteArchive, ShutdownArchiver } from "./archive-before-stop.ts";
 import { findPendingFailover } from "./pending-failover-decision.ts";
 import { createPendingFailoverRefusal, waitForPendingFailover } from "./pending-failover.ts";
 import { canStopDespite, NO_STOP_CONSENT, type StopConsent } from "./stop-risks.ts";
@@ -157,7 +157,7 @@ export async function bringClusterDown(
     await runSteps(ctx, "down", lease, steps, { executors: archiver?.executors ?? {} });
     if (!force) await recordStoppedFiles(ctx, snapshot);
     // No data node was running. A repeated `down` must not succeed where the first one has failed.
-    const hasArchive = topology.backup.pointInTime && snapshot.standby === undefined;
+    const hasArchive = isArchivingCluster(topology, snapshot);
     if (!force && hasArchive && archiver?.isComplete === null && runtime.stateDirectory.wasStarted())
       await archiver.finish(ctx, "checking that the archive has the last writes");
     return steps;

@@ -1,6 +1,7 @@
 import { text } from "node:stream/consumers";
 import { describeError } from "../../base/errors.ts";
 import { formatUtcTime, pluralize } from "../../base/units.ts";
+import { getReplacement } from "../../cluster/takeover-status.ts";
 import { getDirectiveValue, type RedisNode } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -12,20 +13,35 @@ import {
 } from "../../redis/aof-format.ts";
 import { findReplacement } from "../archive/takeover/take-over.ts";
 import { findPreviousMaster } from "../restore/previous-data.ts";
+import { describeDataReplacement } from "./plan-standby-up.ts";
 
 const FRAMING_COMMANDS = new Set(["select", "multi", "exec"]);
 
 /**
- * Describes the writes that a replaced cluster has taken since its successor's data ended, for the question before it becomes a
- * standby. Returns null if it was not replaced.
+ * Describes what a conversion to a standby does to a cluster's data.
+ *
+ * @param isStandby see `describeDataReplacement`
  */
-export async function describeLaterWrites(ctx: Context): Promise<string | null> {
-  const takeover = await findReplacement(ctx);
+export async function describeConversionLoss(
+  ctx: Context,
+  source: string,
+  isStandby: boolean,
+): Promise<string> {
+  const later = isStandby ? null : await describeLaterWrites(ctx);
+  return [describeDataReplacement(ctx.topology, source, isStandby), later ?? []].flat().join(" ");
+}
+
+/** Describes the writes that a replaced cluster has taken since its successor's data ended. Returns null if it was not replaced. */
+async function describeLaterWrites(ctx: Context): Promise<string | null> {
+  const snapshot = await observeCluster(ctx);
+  // On Kubernetes, the pods have already started as a standby.
+  const { standby: _, ...records } = snapshot;
+  const takeover = getReplacement(records) ?? (await findReplacement(ctx));
   if (takeover === null) return null;
   const { topology, runtime } = ctx;
   const from = takeover.continuedFrom ?? takeover.sourceEnd;
   const period = `after ${formatUtcTime(from)}, which ${takeover.successor} lacks`;
-  const id = findPreviousMaster(topology, await observeCluster(ctx), await runtime.nodeRecords.read());
+  const id = findPreviousMaster(topology, snapshot, await runtime.nodeRecords.read());
   const master = topology.redis.nodes.find((node) => node.id === id);
   try {
     if (master === undefined) throw new Error("its last master is unknown");

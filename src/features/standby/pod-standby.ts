@@ -11,7 +11,8 @@ import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
-import { describeDataReplacement, selectUpMode } from "./plan-standby-up.ts";
+import { describeConversionLoss } from "./later-writes.ts";
+import { selectUpMode } from "./plan-standby-up.ts";
 import { resolveSourceName } from "./source-archive.ts";
 import { standbyExecutors, waitUntilCaughtUp } from "./standby-executors.ts";
 import type { StandbyProblem } from "./standby-problem.ts";
@@ -116,7 +117,7 @@ export const followInPodOperation: Operation<
         `${action}: not all pods have started as a standby`,
         advise`run ${vedette`status`}; a cluster that has a master must stop before it becomes a standby`,
       );
-    const text = describeDataReplacement(topology, source, stored !== null && stored.phase !== "promoted");
+    const text = await describeConversionLoss(ctx, source, stored !== null && stored.phase !== "promoted");
     const isRecorded = (await runtime.store.read(STANDBY_RECORD))?.of === of;
     return {
       plan: { record: { of, source, phase: "following" } },

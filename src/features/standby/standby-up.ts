@@ -11,13 +11,8 @@ import { STANDBY_RECORD } from "../../state/standby-records.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { getStartupSteps, getUpSteps, summarizeUp, upOperation, type UpOptions } from "../lifecycle/up.ts";
 import { planStopNodes } from "../restore/plan-restore.ts";
-import {
-  createReplacementPrompt,
-  describeDataReplacement,
-  planStandbyStart,
-  selectUpMode,
-} from "./plan-standby-up.ts";
-import { describeLaterWrites } from "./later-writes.ts";
+import { createReplacementPrompt, planStandbyStart, selectUpMode } from "./plan-standby-up.ts";
+import { describeConversionLoss } from "./later-writes.ts";
 import { openSourceStore, resolveSourceName } from "./source-archive.ts";
 import { createSourceRefusal, findSourceProblem } from "./source-check.ts";
 import { standbyExecutors, waitUntilCaughtUp } from "./standby-executors.ts";
@@ -106,14 +101,12 @@ async function getNextRecord(ctx: Context, confirmed?: StandbyRecord | null): Pr
 
 /** Describes what a conversion does to the cluster's data, or returns null if it has none. */
 async function describeConversion(ctx: Context, { source }: StandbyRecord): Promise<string | null> {
-  const { topology, runtime } = ctx;
+  const { runtime } = ctx;
   const [{ redis }, processes] = [await runtime.nodeRecords.read(), await runtime.nodes.inspect()];
   if (!redis.some(({ hasData }) => hasData) && processes.every(({ state }) => state === "stopped"))
     return null;
   const isStandby = (await runtime.store.read(STANDBY_RECORD))?.phase === "following";
-  return [describeDataReplacement(topology, source, isStandby), (await describeLaterWrites(ctx)) ?? []]
-    .flat()
-    .join(" ");
+  return describeConversionLoss(ctx, source, isStandby);
 }
 
 /** Plans stopping a cluster that becomes a standby. Every node must then start again with the marker. */
