@@ -108,6 +108,7 @@ import type { PreflightRefusalJson } from "../../src/features/upgrade/preflight/
 import type { upgradeOperation } from "../../src/features/upgrade/upgrade.ts";
 import type { RecordedPromotionCandidate } from "../../src/state/history-file.ts";
 import type { PlanSummaryJson } from "../../src/terminal/run-operation.ts";
+import type { ReclaimResult } from "../../src/features/standby/reclaim.ts";
 
 /** What `runOperationInCli` prints for an operation, without and with `--dry-run`. The steps are no stable interface. */
 type ResultOf<Op extends { toJson?: (result: never) => object }> = JsonHeader &
@@ -252,7 +253,7 @@ export interface JsonOutputs {
     "backup import NAME": { main: ResultOf<typeof importBackupsOperation> };
     "backup archive": { main: ArchiveRunJson };
     "backup writes": { main: WriteCountsJson; "With `--list`, one object per line": WriteLineJson };
-    promote: { main: PromotionResult };
+    promote: { main: PromotionResult; "With `--force`, for a cluster that was replaced": ReclaimResult };
     /** The exit code is 0 only if the result is `passed`. */
     "test-restore": { main: RestoreTestOutputJson };
     restore: {

@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
+import type { Finding } from "../../src/cluster/finding.ts";
 import { generateIdentity, identityToRecipient } from "../support/age-keys.ts";
 import { getWriterTarget, HostWriters } from "../support/host-writers.ts";
 import { getWorkstationAddress, startBucket } from "../support/hosts-bucket.ts";
@@ -29,7 +30,7 @@ async function waitUntilComplete(standby: HostsCluster, observer: string): Promi
 }
 
 it.runIf(CAN_INJECT_FAULTS && ALL_HOSTS.length >= 6)(
-  "serves the application within a minute after the first site loses power, and moves back without a loss",
+  "serves the application within a minute after the first site loses power, fences that site when it returns, and moves back without a loss",
   { timeout: 1_500_000 },
   async () => {
     const { endpoint, env } = await startBucket(getWorkstationAddress());
@@ -91,7 +92,29 @@ it.runIf(CAN_INJECT_FAULTS && ALL_HOSTS.length >= 6)(
     await second.vedette("backup", "archive");
 
     await restoreHosts(first.hosts);
-    await first.waitUntilHealthy();
+    const forgotten = new HostWriters(getWriterTarget(first), first.hosts.slice(0, 1));
+    onTestFinished(() => forgotten.stop());
+    const readCodes = async () => {
+      const { findings = [] } = JSON.parse(
+        (await first.runOn(first.firstHost, "status", "--json")).out || "{}",
+      );
+      return findings
+        .filter(({ severity }: Finding) => severity === "error")
+        .map(({ code }: Finding) => code);
+    };
+    await expect.poll(readCodes, { timeout: 120_000, interval: 1_000 }).toEqual(["CLUSTER_REPLACED"]);
+    const write = () => first.runOn(first.firstHost, "connect-master", "--", "SET", "late", "1");
+    expect(JSON.stringify(await write())).toContain("NOREPLICAS");
+    const { events } = JSON.parse((await first.runOn(first.firstHost, "history", "--json")).out);
+    const startedAt = Date.parse(
+      events.find(
+        ({ kind, time }: { kind: string; time: string }) =>
+          kind === "supervisor" && Date.parse(time) > lostAt,
+      ).time,
+    );
+    await forgotten.stop();
+    expect(forgotten.writes.filter(({ at }) => at > startedAt + 15_000)).toEqual([]);
+    expect((await first.run("up", "--yes")).err).toContain("took over this cluster's data");
     first.configure(JSON.stringify(follow(await findOtherName(first))));
     expect((await first.run("up", "--yes")).err).toContain("up --replace-data --yes");
     expect(await first.vedette("up", "--dry-run")).toContain("its data will be replaced");

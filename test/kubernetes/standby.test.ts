@@ -226,6 +226,17 @@ describe.runIf(BUCKET !== null)("a standby from Helm", () => {
     await waitForPods(second);
   });
 
+  it("rejects writes in the old release once it is installed again", async () => {
+    await first.deployChart("install", createValues());
+    await waitForFinding(first, "CLUSTER_REPLACED");
+    await retryUntilResolved(() =>
+      expect(first.kubectl(...buildCliArgs("master", false, "SET", "late", "1"))).rejects.toThrow(
+        "NOREPLICAS",
+      ),
+    );
+    await first.helm("uninstall", "cache", "--wait", "--cascade=foreground");
+  });
+
   it("replaces existing data only after the command that the finding names", async () => {
     await first.deployChart("install", createValues(STANDBY));
     await waitForFinding(first, "up --replace-data");
