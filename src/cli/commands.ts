@@ -229,7 +229,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     summary: "stop the cluster and delete all data and state",
     options: [DRY_RUN_OPTION, JSON_OPTION],
     runs: CLEAN_ROUTES,
-    load: async () => (await import("../features/lifecycle/down-command.ts")).runCleanCommand,
+    load: async () => (await import("../features/recovery/local-site.ts")).runLocalCleanCommand,
   },
   {
     usage: "service install",

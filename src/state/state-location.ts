@@ -40,6 +40,6 @@ export function assertStateDirPresent(topology: Topology, activity: string): voi
   if (file === null || existsSync(getStatePaths(topology).marker)) return;
   throw createRefusalError(
     `${activity}: the cluster has run before, but its state directory ${topology.stateDir} is missing or empty`,
-    advise`mount the disk, and run the command again; if the directory is permanently gone, delete ${file}, then run ${vedette`restore latest`}, or ${vedette`up`} for a new cluster`,
+    advise`mount the disk, and run the command again; if the directory is permanently gone, delete ${file}, then run ${vedette`restore latest`}, or ${vedette`clean`} and ${vedette`up`} for a new cluster`,
   );
 }

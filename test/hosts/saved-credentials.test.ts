@@ -41,7 +41,7 @@ it.runIf(HAS_HOSTS)("gives every host of a replacement the lost cluster's passwo
   writeFileSync(join(cluster.dir, "identity"), identity);
   const up = ["up", "--yes", "--credentials-from", cluster.name, "--identity", "identity", "--store", store];
 
-  expect((await cluster.run(...up)).err).toContain("that cluster itself is deployed on these hosts");
+  expect((await cluster.run(...up)).err).toContain("selects that cluster itself");
   await cluster.vedette("clean", "--yes");
   rmSync(workerFile);
   expect((await cluster.run(...up)).err).toContain("previous password is valid");

@@ -35,7 +35,7 @@ export class HostsCluster {
   async create(yaml = ""): Promise<void> {
     this.configure(yaml);
     await restoreHosts(this.hosts);
-    await this.run("clean", "--yes"); // fails if there is no cluster
+    await this.clean(); // fails if there is no cluster
     await this.vedette("up", "--yes");
   }
 
@@ -45,8 +45,16 @@ export class HostsCluster {
     const { out, err } = await this.run("logs", "-n", "2000");
     writeFileSync(join(this.dir, "hosts.log"), out + err);
     await copyClusterLogs(this.dir);
-    await this.vedette("clean", "--yes");
+    if (!(await this.clean())) await this.vedette("clean", "--yes"); // throws with the output
     rmSync(this.dir, { recursive: true, force: true });
+  }
+
+  /** Deletes the cluster, even if a test has left a file that lacks its protections. Returns true on success. */
+  private async clean(): Promise<boolean> {
+    const { code, err } = await this.run("clean", "--yes");
+    if (!err.includes("was started with another configuration")) return code === 0;
+    await Promise.all(this.hosts.map((host) => runScriptOnHost(host, `rm -f /etc/vedette/${this.name}/vedette.yaml`)));
+    return (await this.run("clean", "--yes")).code === 0;
   }
 
   /**

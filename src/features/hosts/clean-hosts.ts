@@ -1,8 +1,12 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
+import { assertFileMatchesCluster, listProtections } from "../../cluster/protections.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
+import { recordClusterDeletion } from "../recovery/left-behind-backups.ts";
+import { findDeployedRevision } from "./deployment-revision.ts";
+import type { InspectedHost } from "./host-facts.ts";
 import {
   connectToHosts,
   createHostProblemsError,
@@ -12,6 +16,7 @@ import {
 } from "./host-inspection.ts";
 import { withClusterLease, withProvisioningLock } from "./host-locks.ts";
 import { changeHost, formatCall, runOnAllHosts } from "./host-script.ts";
+import { getHostsSite } from "./hosts-site.ts";
 import { listUnitNames } from "./plan-deployment.ts";
 import { checkCleanup } from "./preflight-checks.ts";
 import type { SshSession } from "./ssh-session.ts";
@@ -47,6 +52,7 @@ export async function runHostsCleanCommand(invocation: WorkstationInvocation): P
         ? `no host has cluster ${topology.name}: nothing to delete`
         : `${topology.name} was deleted from ${deleted.map(({ name }) => name).join(", ")}. To create a new cluster, run ${formatAdvice(vedette`up`)}`,
   });
+  if (code === 0 && options.dryRun !== true) await recordClusterDeletion(invocation, getHostsSite(topology, connected));
   for (const name of options.excludeHost ?? [])
     io.log(
       `host ${name} was excluded and keeps its data; run ${formatAdvice(vedette`clean`)} again once it is back`,
@@ -105,9 +111,16 @@ async function findClusterHosts(
   const problems = checkCleanup(topology, hosts);
   if (problems.length > 0)
     throw createHostProblemsError(topology, `deleting cluster ${topology.name} failed`, problems);
+  assertFileMatchesCluster("clean", listDeployedProtections(hosts), topology);
   return hosts.filter(({ facts }) =>
     facts.files.some(({ path }) => path.startsWith(`${getHostConfigPath(topology.name)}/`)),
   );
+}
+
+/** Lists the protections of the latest deployment. A host that has missed it may have others. */
+export function listDeployedProtections(hosts: readonly InspectedHost[]): string[] {
+  const deployed = findDeployedRevision(hosts).hosts[0]?.deployed;
+  return deployed == null ? [] : listProtections(deployed);
 }
 
 /** Uses the directories that the host has recorded, because the workstation's file may have changed since. */

@@ -9,6 +9,7 @@ import { confirmAction, printJson } from "../../terminal/io.ts";
 import { parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { runOnHost } from "./forward-command.ts";
 import { connectToHosts, createHostProblemsError, openHostSessions } from "./host-inspection.ts";
+import { assertNoHostBackupsLeftBehind } from "./hosts-site.ts";
 import { withProvisioningLock } from "./host-locks.ts";
 import {
   compareWithRevision,
@@ -275,6 +276,7 @@ async function requirePreflight(
       problems,
       connectionProblems.length > 0 ? advice : null,
     );
+  await assertNoHostBackupsLeftBehind(invocation, preflight.hosts);
   return preflight;
 }
 

@@ -13,7 +13,7 @@ import type { SshSession } from "./ssh-session.ts";
 export type HostReader = Pick<SshSession, "host" | "run" | "formatLoginCommand">;
 
 /** Root must not open a file that the user `vedette` can replace. */
-const AS_HOST_USER = `setpriv --reuid ${HOST_USER} --regid ${HOST_USER} --clear-groups --no-new-privs --reset-env`;
+export const AS_HOST_USER = `setpriv --reuid ${HOST_USER} --regid ${HOST_USER} --clear-groups --no-new-privs --reset-env`;
 
 // A login script may print other text before these lines.
 const MISSING_LINE = "vedette-file-missing";

@@ -181,7 +181,7 @@ function* checkPorts(topology: Topology, { name, facts }: InspectedHost): Genera
     if (claim !== undefined)
       yield [
         `${subject} belongs to cluster ${claim.cluster}`,
-        advise`give each cluster its own ports in ${CONFIG_FILE}`,
+        advise`if you have renamed that cluster, set ${setting("name", claim.cluster)} again, because a new name starts an empty one; otherwise, give each cluster its own ports in ${CONFIG_FILE}`,
       ];
     else if (usedServer !== undefined)
       yield [

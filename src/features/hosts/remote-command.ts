@@ -7,7 +7,7 @@ import { selectCommandHost } from "./forward-command.ts";
 import { createHostTransferTarget } from "./host-transfers.ts";
 import {
   assertHostsHaveNoOtherCredentials,
-  hasHostWithClusterId,
+  readClusterOnHosts,
   stripCredentialsOptions,
 } from "./send-credentials.ts";
 import { loadRequestedCredentials } from "../backup/credentials/load-credentials.ts";
@@ -57,9 +57,7 @@ export const forwardAdoptToHost: WorkstationHandler = async (invocation, argv) =
 /** Implements `vedette up` on a workstation. */
 export const runHostsUpCommand: WorkstationHandler = async (invocation, argv) => {
   const { topology } = invocation;
-  const credentials = await loadRequestedCredentials(invocation, topology, (id) =>
-    hasHostWithClusterId(invocation, id),
-  );
+  const credentials = await loadRequestedCredentials(invocation, topology, () => readClusterOnHosts(invocation));
   if (credentials === null) return runDeployingCommand(invocation, { argv, isUp: true });
   await assertHostsHaveNoOtherCredentials(invocation, credentials);
   if (!prepareSuppliedPasswords(invocation, topology, credentials)) return 0;

@@ -54,16 +54,16 @@ export async function findNewS3CredentialsProblem(
 }
 
 /** Opens the bucket with the keys in `env` as the hosts would, or without keys with this workstation's own AWS settings. */
-export function openStoreFromWorkstation(s3: S3Settings, env: NodeJS.ProcessEnv): Promise<BackupStore> {
+export function openStoreFromWorkstation(s3: S3Settings, env: NodeJS.ProcessEnv, timeout: { requestTimeoutMs?: number } = {}): Promise<BackupStore> {
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
-  if (!accessKeyId || !secretAccessKey) return openS3Store(s3);
+  if (!accessKeyId || !secretAccessKey) return openS3Store(s3, timeout);
   // The hosts get only these variables, so this workstation's AWS profile must not take part.
   const settings = {
     ...s3,
     region: s3.region ?? (env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || "us-east-1"),
     endpoint: s3.endpoint ?? (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || null),
   };
-  return openS3Store(settings, { credentials: { accessKeyId, secretAccessKey } });
+  return openS3Store(settings, { ...timeout, credentials: { accessKeyId, secretAccessKey } });
 }
 
 /** Returns true if the cluster is or becomes a standby. A promoted cluster stays an ordinary one while `standby.of` is unchanged. */

@@ -4,7 +4,7 @@ import { listPasswordNames } from "../../config/settings/security-settings.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import {
   assertHostsHaveNoOtherCredentials,
-  hasHostWithClusterId,
+  readClusterOnHosts,
   stripCredentialsOptions,
 } from "./send-credentials.ts";
 import { SshSession } from "./ssh-session.ts";
@@ -32,7 +32,7 @@ it.each([
   const invocation = { topology, options: {} } as WorkstationInvocation;
   const users = Object.fromEntries(listPasswordNames(topology.security).map(({ name }) => [name, "saved"]));
   const credentials = { passwords: { users, additionalUsers: [], previous: null }, ca: null };
-  await expect(hasHostWithClusterId(invocation, "production")).rejects.toThrow("connection was closed");
+  await expect(readClusterOnHosts(invocation)).rejects.toThrow("connection was closed");
   await expect(assertHostsHaveNoOtherCredentials(invocation, credentials)).rejects.toThrow(
     "connection was closed",
   );

@@ -3,7 +3,10 @@ import { replaceOptions } from "../../terminal/command-line.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
 import { assertNoOtherCredentials } from "../backup/credentials/up-credentials-command.ts";
-import { connectToHosts, createHostProblemsError, openHostSessions } from "./host-inspection.ts";
+import type { ExistingCluster } from "../lifecycle/existing-cluster.ts";
+import { listDeployedProtections } from "./clean-hosts.ts";
+import { connectToHosts, createHostProblemsError, inspectHost, openHostSessions } from "./host-inspection.ts";
+import { runOnAllHosts } from "./host-script.ts";
 import { readClusterId, readOptionalHostFile } from "./host-state-files.ts";
 import { createHostTransferTarget } from "./host-transfers.ts";
 import type { SshSession } from "./ssh-session.ts";
@@ -31,14 +34,18 @@ export async function assertHostsHaveNoOtherCredentials(
 }
 
 /**
- * Returns true if a host belongs to the cluster with that ID.
+ * Reads the cluster that the hosts belong to. A deployment that was interrupted before the first start is none.
  *
  * @throws {VedetteError} if that is unknown
  */
-export async function hasHostWithClusterId(invocation: WorkstationInvocation, id: string): Promise<boolean> {
-  for (const session of await connectToAllHosts(invocation))
-    if ((await readClusterId(session, invocation.topology)) === id) return true;
-  return false;
+export async function readClusterOnHosts(invocation: WorkstationInvocation): Promise<ExistingCluster> {
+  const { topology } = invocation;
+  const sessions = await connectToAllHosts(invocation);
+  const found = await runOnAllHosts(sessions, (session) => readClusterId(session, topology));
+  const ids = found.filter((id) => id !== null);
+  if (ids.length === 0) return { ids, protections: [] };
+  const hosts = await runOnAllHosts(sessions, (session) => inspectHost(session, topology));
+  return { ids, protections: listDeployedProtections(hosts) };
 }
 
 /** Throws for an unreachable host, which could be back for the deployment without having been checked. */

@@ -26,6 +26,7 @@ import { resolveUpgradeImage, prepareServerVersionChange } from "../lifecycle/se
 import { buildPreflightReport, type PreflightReport } from "../upgrade/preflight/preflight-report.ts";
 import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-policy.ts";
 import { publishEncryptedCa } from "./credential-secrets.ts";
+import { recordConfigFile } from "./deployed-cluster.ts";
 import { checkPodsCanResync } from "./restart-dry-run.ts";
 import { planStandbyDeployment } from "./standby-deployment.ts";
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
@@ -152,6 +153,7 @@ async function startOnKubernetes(
   if (pods > 1 && topology.redis.nodes.length === 1)
     await moveMasterToFirstNode({ topology, report }, "it is the only node that remains");
   const onSupervisorReady = async () => {
+    await recordConfigFile(topology);
     await startStoppedNodes(topology, report);
     if (standby === null) return;
     // The data pods become ready only once they have the source's data. Without --yes, this replaces none of theirs.

@@ -17,6 +17,7 @@ import { previewDeployChanges } from "../../runtimes/kubernetes/deploy.ts";
 import { KubectlOperation } from "../../runtimes/kubernetes/kubectl.ts";
 import { loadRequestedCredentials } from "../backup/credentials/load-credentials.ts";
 import { prepareCredentialSecrets } from "./credential-secrets.ts";
+import { assertDeployedNameUnchanged, readClusterInNamespace } from "./deployed-cluster.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderRestartResult, renderRestartPlan, parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { assertSingleUpgradeTarget } from "../upgrade/upgrade-command.ts";
@@ -51,7 +52,8 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
       "omit --no-supervisor: all commands run in the supervisor's pod",
     );
   const consent = getRiskConsent(invocation);
-  const credentials = await loadRequestedCredentials(invocation, topology);
+  await assertDeployedNameUnchanged(topology);
+  const credentials = await loadRequestedCredentials(invocation, topology, () => readClusterInNamespace(topology));
   const kubectl = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
   const prepared = credentials && (await prepareCredentialSecrets(kubectl, credentials));
   for (const warning of prepared?.warnings ?? []) io.log(`warning: ${warning}`);

@@ -11,6 +11,8 @@ import type { NodeId } from "../../config/topology.ts";
 import type { RestartPlan } from "../lifecycle/plan-restart.ts";
 import { assertImpactsConfirmed, type Operation } from "../../engine/operation.ts";
 import { KUBERNETES_STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
+import { assertFileMatchesCluster } from "../../cluster/protections.ts";
+import { readClusterInNamespace } from "./deployed-cluster.ts";
 import { proposePodRestart } from "./restart-dry-run.ts";
 import { isDeployedStandby } from "./standby-deployment.ts";
 import { parseErrorDocument } from "../../base/reported-error.ts";
@@ -145,7 +147,9 @@ export const deleteKubernetesObjectsOperation: Operation<
   { deleted: { kind: string; name: string }[] },
   KubectlContext
 > = {
-  propose: async ({ topology: { kubernetes } }) => {
+  propose: async ({ topology }) => {
+    assertFileMatchesCluster("clean", (await readClusterInNamespace(topology)).protections, topology);
+    const { kubernetes } = topology;
     const namespaceText = kubernetes.namespace === null ? "" : ` in namespace ${kubernetes.namespace}`;
     const text = `This deletes all Kubernetes objects of the cluster${namespaceText}: pods, passwords, and the volumes with its data and backups.`;
     return { plan: {}, question: { text, answer: "name" } };

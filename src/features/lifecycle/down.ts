@@ -19,6 +19,8 @@ import { formatSwitchoverSchedule } from "../../cluster/switchover-schedule.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../state/state-records.ts";
 import { cancelSchedule } from "../failover/switchover/schedule-record.ts";
 import { nullIfDamaged } from "../../engine/damaged-records.ts";
+import { assertFileMatchesCluster } from "../../cluster/protections.ts";
+import { readExistingCluster } from "./existing-cluster.ts";
 
 export interface DownResult {
   state: "down";
@@ -72,6 +74,7 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
     // If nothing was started from here, the user presumably means the cluster that is listening on these
     // ports, which is not managed from here.
     if (!wasStarted) assertStopTargetsManagedNodes(ctx, await observeCluster(ctx));
+    assertFileMatchesCluster("clean", (await readExistingCluster(ctx)).protections, ctx.topology);
     const resources = (await ctx.runtime.resources?.list()) ?? [];
     if (resources.length === 0) return { plan: { resources, steps: [] }, question: null };
     return {

@@ -140,7 +140,7 @@ it.each([
 it("deletes nothing without confirmation or --yes", () => {
   const result = runWithFakeKubectl("exit 0", "clean");
   expect(result.code).not.toBe(0);
-  expect(result.calls).toThrow("ENOENT"); // kubectl was never called
+  expect(result.calls()).not.toContain("delete");
 });
 
 it("prints JSON for down and clean", () => {

@@ -1,5 +1,5 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
 import { runVedetteInProcess, runVedetteSync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
@@ -27,7 +27,7 @@ async function runRefused(...args: string[]): Promise<string> {
 
 /** Leaves an empty directory, as an unmounted disk does. Returns a function that brings the files back. */
 function unmount(name = "disk"): () => void {
-  const [dir, away] = [join(cluster.dir, name), join(cluster.dir, "unmounted")];
+  const [dir, away] = [join(cluster.dir, name), join(cluster.dir, `unmounted-${basename(name)}`)];
   renameSync(dir, away);
   mkdirSync(dir);
   return () => renameSync(away, dir); // fails if a file was created in the mount point
@@ -107,3 +107,29 @@ it("refuses to create a new cluster in place of a state directory whose disk is 
   await run("clean", "--yes");
   await run("up", "--dry-run");
 });
+
+it("refuses to create an empty cluster next to its own backups, unless it was deleted", async () => {
+  await run("backup");
+  await run("down");
+  const [mountData, mountState] = [unmount(), unmount(".vedette")];
+  for (const args of [["up"], ["up", "--dry-run"], ["restart", "--yes"], ["start", MASTER]])
+    expect(await runRefused(...args)).toMatch(/has backups of live\d+-\w{8}.*dump-\d.*nothing was changed/);
+  const advice = /`vedette (restore .*?)`/.exec(await runRefused("up"))?.[1] ?? "";
+  mountData();
+  mountState();
+  await run("up");
+  expect(await cluster.call(MASTER, "GET", "precious")).toBe("1");
+
+  const loseDisks = async () => {
+    await run("down");
+    for (const name of [".vedette", "disk"]) rmSync(join(cluster.dir, name), { recursive: true });
+  };
+  await loseDisks();
+  await run(...advice.split(" "), "--yes");
+  expect(runVedetteSync(cluster.dir, "connect-master", "--", "GET", "precious").out).toContain("1");
+  await run("restore", "--commit", "--yes");
+  await loseDisks();
+  await run("up", "--force-master", MASTER, "--yes");
+  await run("clean", "--yes");
+  await run("up");
+}, 240_000);

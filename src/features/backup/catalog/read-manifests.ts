@@ -48,7 +48,7 @@ interface ManifestKind<T> {
  * @throws VedetteError if the store fails for a reason that does not concern one file; see `isStoreOutage`
  */
 export async function readManifests<T extends { id: string }>(
-  store: BackupStore,
+  store: Pick<BackupStore, "location" | "read" | "isListingComplete">,
   files: readonly BackupStoreFile[],
   { name: kind, maxBytes, parse }: ManifestKind<T>,
 ): Promise<ManifestReadResult<T>> {

@@ -3,8 +3,10 @@ import { createRefusalError, UsageError } from "../../../base/errors.ts";
 import { advise, setting } from "../../../base/remedy.ts";
 import { formatUtcTime } from "../../../base/units.ts";
 import { parseCertificates } from "../../../certificates/certificate-chain.ts";
+import { assertFileMatchesCluster, SEPARATION_ADVICE } from "../../../cluster/protections.ts";
 import { getBackupStoreLocation, type Topology } from "../../../config/topology.ts";
 import type { Invocation } from "../../../terminal/command.ts";
+import type { ExistingCluster } from "../../lifecycle/existing-cluster.ts";
 import { formatOriginName } from "../catalog/backup-ownership.ts";
 import { readManifests } from "../catalog/read-manifests.ts";
 import { readAgeIdentities } from "../encoding/backup-encoding.ts";
@@ -22,8 +24,6 @@ import {
 export interface LoadedCredentials {
   credentials: ClusterCredentials;
   source: Pick<CredentialsFile, "cluster" | "origin" | "time">;
-  /** False if the name also matches other clusters, which have saved the same credentials. */
-  isOnlyMatch: boolean;
 }
 
 /**
@@ -31,6 +31,7 @@ export interface LoadedCredentials {
  *
  * @param name the cluster's name, with or without the suffix that `formatOriginName` adds
  * @param now Unix ms
+ * @param checkMatches receives the clusters that the name selects, before any file is decrypted
  * @throws {VedetteError} if the name selects no credentials or different ones, no identity matches, or the file is unusable
  */
 export async function loadSavedCredentials(
@@ -38,12 +39,14 @@ export async function loadSavedCredentials(
   name: string,
   identities: readonly string[],
   now: number,
+  checkMatches: (matches: readonly LoadedCredentials["source"][]) => void = () => {},
 ): Promise<LoadedCredentials> {
   const action = `reading the passwords and the CA of ${name}`;
   const files = await store.list(getCredentialsId(""));
   const { found, unreadable } = await readManifests(store, files, CREDENTIALS_FILE_KIND);
   const exact = found.filter((file) => formatOriginName(file) === name);
   const matches = exact.length > 0 ? exact : found.filter(({ cluster }) => cluster === name);
+  checkMatches(matches);
   const [newest, ...others] = matches.toSorted((a, b) => b.time.localeCompare(a.time));
   const listFiles = (list: readonly CredentialsFile[]) => list.map(describeSource).join("; ");
   // An unreadable file may belong to any cluster.
@@ -60,13 +63,13 @@ export async function loadSavedCredentials(
         : advise`pass the cluster's store with --store; a cluster saves them only if it sets ${setting("backup.recipients")}`,
     );
   const decrypt = (file: CredentialsFile) => decryptCredentials(file, identities, now);
-  if (others.length === 0) return { credentials: await decrypt(newest), source: newest, isOnlyMatch: true };
-  // A replacement saves the same credentials under its own ID, which must not make a repeated command fail.
+  if (others.length === 0) return { credentials: await decrypt(newest), source: newest };
+  // A replacement or a promoted standby saves the same credentials under its own ID.
   const [credentials = null, ...more] = await Promise.all(
     [newest, ...others].map((file) => decrypt(file).catch(() => null)),
   );
   if (credentials !== null && more.every((each) => isDeepStrictEqual(each, credentials)))
-    return { credentials, source: newest, isOnlyMatch: false };
+    return { credentials, source: newest };
   throw createRefusalError(
     `${action}: ${matches.length} clusters in ${store.location} have that name`,
     `pass one of these names to --credentials-from: ${listFiles(matches)}`,
@@ -82,12 +85,13 @@ function describeSource({ cluster, origin, time }: LoadedCredentials["source"]):
  * Loads the credentials that `up --credentials-from` names, on the machine where it was typed, and shows where they come
  * from. Returns null without that option.
  *
- * @param hasClusterId returns true if the cluster that `up` would change has that ID
+ * @param readExisting reads the cluster that `up` would change
+ * @throws {VedetteError} if that cluster is not a replacement, as when a rehearsal's file still selects production
  */
 export async function loadRequestedCredentials(
   { io, options }: Pick<Invocation, "io" | "options">,
   topology: Topology,
-  hasClusterId?: (id: string) => Promise<boolean>,
+  readExisting: () => Promise<ExistingCluster>,
 ): Promise<ClusterCredentials | null> {
   const { credentialsFrom: name, identity = null, store: location = null } = options;
   if (name === undefined) {
@@ -101,21 +105,31 @@ export async function loadRequestedCredentials(
     });
   const cluster = { topology, runtime: { backupHosts: null } }; // no agent runs yet
   const store = await openBackupStore(cluster, location ?? getBackupStoreLocation(topology), process.cwd());
-  const { credentials, source, isOnlyMatch } = await loadSavedCredentials(
-    store,
-    name,
-    identities,
-    Date.now(),
+  const { ids, protections } = await readExisting();
+  const { credentials, source } = await loadSavedCredentials(store, name, identities, Date.now(), (matches) =>
+    assertNotOwnCredentials(topology, ids, matches),
   );
-  // A rehearsal's file that still lists production's hosts would turn off production's backups and alerts.
-  if (isOnlyMatch && (await hasClusterId?.(source.origin.id)))
-    throw createRefusalError(
-      `starting a replacement for ${formatOriginName(source)}: that cluster itself is deployed on these hosts`,
-      advise`for a rehearsal or a replacement, list other machines in ${setting("hosts")}; to start or change that cluster, omit --credentials-from`,
-    );
+  // Production may itself have replaced the named cluster, and then has the same credentials under another ID.
+  assertFileMatchesCluster("up --credentials-from", protections, topology);
   io.log(`using the credentials of ${describeSource(source)}`);
   // Show every certificate, because the nodes trust all that the file has.
   for (const { fingerprint256 } of parseCertificates(credentials.ca?.cert ?? ""))
     io.log(`  SHA-256 fingerprint of the CA: ${fingerprint256}`);
   return credentials;
+}
+
+function assertNotOwnCredentials(
+  { runtime }: Topology,
+  ids: readonly string[],
+  matches: readonly LoadedCredentials["source"][],
+): void {
+  const own = matches.find(({ origin }) => ids.includes(origin.id));
+  if (own === undefined) return;
+  const others = matches.filter((each) => each !== own).map(formatOriginName);
+  const repeat =
+    others.length === 0 ? "" : `, or pass the full name of the cluster that it replaces: ${others.join(", ")}`;
+  throw createRefusalError(
+    `starting a replacement for ${formatOriginName(own)}: vedette.yaml selects that cluster itself`,
+    advise`for a rehearsal or a replacement, ${SEPARATION_ADVICE[runtime]}; to start or change that cluster, omit --credentials-from${repeat}`,
+  );
 }

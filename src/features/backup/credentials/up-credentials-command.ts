@@ -25,6 +25,7 @@ import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import { createCliContext } from "../../../terminal/open-context.ts";
 import { preloadTopology } from "../../../terminal/select-topology.ts";
+import { readExistingCluster } from "../../lifecycle/existing-cluster.ts";
 import { runUpCommand } from "../../lifecycle/up-command.ts";
 import { validateCredentials, type ClusterCredentials } from "./credentials-format.ts";
 import { loadRequestedCredentials } from "./load-credentials.ts";
@@ -41,7 +42,8 @@ export async function runUpWithCredentialsCommand(
   const topology = preloadTopology(invocation.options);
   const credentials =
     credentialsFile === undefined
-      ? await loadRequestedCredentials(invocation, topology)
+      ? await loadRequestedCredentials(invocation, topology, () =>
+ readExistingCluster(createCliContext(invocation.io, invocation.options, topology, NO_SECRETS)))
       : validateCredentials(
           tryParseJson(readText(credentialsFile)),
           `reading ${credentialsFile}`,
