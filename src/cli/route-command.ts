@@ -60,8 +60,13 @@ export async function runRoutedCommand(
     // The state directory records the runtime. The follow-up of `restore --into` concerns its target.
     selectClusterInSuggestions(options.into ?? options.file);
     await assertAllowedOnStandby(spec, options, topology);
-    if (/^(?:up|start|restart|upgrade)\b/.test(spec.usage) && !existsSync(join(topology.stateDir, "cluster.json")))
-      await (await import("../features/recovery/local-site.ts")).assertNoLocalBackupsLeftBehind(invocation, topology);
+    if (
+      /^(?:up|start|restart|upgrade)\b/.test(spec.usage) &&
+      !existsSync(join(topology.stateDir, "cluster.json"))
+    )
+      await (
+        await import("../features/recovery/local-site.ts")
+      ).assertNoLocalBackupsLeftBehind(invocation, topology);
     return runHere();
   }
   const route = routes[routeName];

@@ -61,13 +61,11 @@ export function describeRemovedProtections(applied: readonly string[], desired: 
 
 function listRemovedProtections(applied: readonly string[], desired: Topology): string[] {
   const kept = listProtections(desired);
-  return (
-    applied
-      .filter((name) => !kept.includes(name))
-      // The removal of a service implies that of its parts.
-      .filter((name) => desired.monitoring !== null || !name.startsWith(ALERT_PREFIX))
-      .filter((name) => desired.monitoring?.alertmanager != null || !name.startsWith(CHANNEL_PREFIX))
-  );
+  return applied
+    .filter((name) => !kept.includes(name))
+    // The removal of a service implies that of its parts.
+    .filter((name) => desired.monitoring !== null || !name.startsWith(ALERT_PREFIX))
+    .filter((name) => desired.monitoring?.alertmanager != null || !name.startsWith(CHANNEL_PREFIX));
 }
 
 /**
@@ -86,7 +84,10 @@ export function assertFileMatchesCluster(
   if (missing.length === 0) return;
   const [action, otherwise] =
     command === "clean"
-      ? ["deleting", advise`to delete this one, put those settings back, or apply the file with ${vedette`up`} first`]
+      ? [
+          "deleting",
+          advise`to delete this one, put those settings back, or apply the file with ${vedette`up`} first`,
+        ]
       : ["starting", "to change this one, omit --credentials-from"];
   throw createRefusalError(
     `${action} cluster ${topology.name}: it was started with another configuration, which has these protections that vedette.yaml lacks: ${missing.join(", ")}`,

@@ -32,7 +32,14 @@ export function ignoreInGit(dir: string, patterns: readonly string[] = ["*"]): v
 
 /** Makes Git ignore the files of a backup store. The directory may have other files of the user. */
 export function ignoreBackupsInGit(dir: string): void {
-  ignoreInGit(dir, ["/dump-*", "/chain-*", "/cluster-*.heartbeat", "/credentials-*.json", "/cleaned-*.json", "/.tmp-*"]);
+  ignoreInGit(dir, [
+    "/dump-*",
+    "/chain-*",
+    "/cluster-*.heartbeat",
+    "/credentials-*.json",
+    "/cleaned-*.json",
+    "/.tmp-*",
+  ]);
 }
 
 /**

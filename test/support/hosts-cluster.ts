@@ -53,7 +53,9 @@ export class HostsCluster {
   private async clean(): Promise<boolean> {
     const { code, err } = await this.run("clean", "--yes");
     if (!err.includes("was started with another configuration")) return code === 0;
-    await Promise.all(this.hosts.map((host) => runScriptOnHost(host, `rm -f /etc/vedette/${this.name}/vedette.yaml`)));
+    await Promise.all(
+      this.hosts.map((host) => runScriptOnHost(host, `rm -f /etc/vedette/${this.name}/vedette.yaml`)),
+    );
     return (await this.run("clean", "--yes")).code === 0;
   }
 

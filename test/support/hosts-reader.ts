@@ -17,7 +17,7 @@ export function createLocalHostReader({ hasUser = true, banner = "" } = {}): {
 } {
   const stateDir = mkdtempSync(join(tmpdir(), "vedette-host-"));
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
-  const setpriv = hasUser ? 'until [ "$1" = cat ]; do shift; done; exec "$@"' : "exit 1";
+  const setpriv = hasUser ? 'until [ "$1" = cat ] || [ "$1" = sh ]; do shift; done; exec "$@"' : "exit 1";
   writeFileSync(join(stateDir, "setpriv"), `#!/bin/sh\n${setpriv}\n`, { mode: 0o755 });
   const env = { PATH: `${stateDir}:${process.env["PATH"]}` };
   const session: HostReader = {

@@ -52,7 +52,8 @@ export async function runHostsCleanCommand(invocation: WorkstationInvocation): P
         ? `no host has cluster ${topology.name}: nothing to delete`
         : `${topology.name} was deleted from ${deleted.map(({ name }) => name).join(", ")}. To create a new cluster, run ${formatAdvice(vedette`up`)}`,
   });
-  if (code === 0 && options.dryRun !== true) await recordClusterDeletion(invocation, getHostsSite(topology, connected));
+  if (code === 0 && options.dryRun !== true)
+    await recordClusterDeletion(invocation, getHostsSite(topology, connected));
   for (const name of options.excludeHost ?? [])
     io.log(
       `host ${name} was excluded and keeps its data; run ${formatAdvice(vedette`clean`)} again once it is back`,

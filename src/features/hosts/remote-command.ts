@@ -57,7 +57,9 @@ export const forwardAdoptToHost: WorkstationHandler = async (invocation, argv) =
 /** Implements `vedette up` on a workstation. */
 export const runHostsUpCommand: WorkstationHandler = async (invocation, argv) => {
   const { topology } = invocation;
-  const credentials = await loadRequestedCredentials(invocation, topology, () => readClusterOnHosts(invocation));
+  const credentials = await loadRequestedCredentials(invocation, topology, () =>
+    readClusterOnHosts(invocation),
+  );
   if (credentials === null) return runDeployingCommand(invocation, { argv, isUp: true });
   await assertHostsHaveNoOtherCredentials(invocation, credentials);
   if (!prepareSuppliedPasswords(invocation, topology, credentials)) return 0;

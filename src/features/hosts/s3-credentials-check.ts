@@ -54,7 +54,11 @@ export async function findNewS3CredentialsProblem(
 }
 
 /** Opens the bucket with the keys in `env` as the hosts would, or without keys with this workstation's own AWS settings. */
-export function openStoreFromWorkstation(s3: S3Settings, env: NodeJS.ProcessEnv, timeout: { requestTimeoutMs?: number } = {}): Promise<BackupStore> {
+export function openStoreFromWorkstation(
+  s3: S3Settings,
+  env: NodeJS.ProcessEnv,
+  timeout: { requestTimeoutMs?: number } = {},
+): Promise<BackupStore> {
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
   if (!accessKeyId || !secretAccessKey) return openS3Store(s3, timeout);
   // The hosts get only these variables, so this workstation's AWS profile must not take part.

@@ -52,7 +52,14 @@ export async function assertDeployedNameUnchanged({ name, file, kubernetes }: To
   if (file === null || (await readDeployedConfig(kubectl, name)) !== "") return;
   const action = `deploying cluster ${name}`;
   const names = `jsonpath={.items[*].metadata.labels.${CLUSTER_NAME_LABEL.replaceAll(".", "\\.")}}`;
-  const output = await kubectl.run(action, ["get", "configmaps", "-l", formatConfigFileLabel(file), "-o", names]);
+  const output = await kubectl.run(action, [
+    "get",
+    "configmaps",
+    "-l",
+    formatConfigFileLabel(file),
+    "-o",
+    names,
+  ]);
   const [earlier = ""] = output.trim().split(" ");
   if (earlier === "") return;
   const unlabel = shell`kubectl label configmap ${getKubernetesObjectName(earlier, "topology")} ${`${CONFIG_FILE_LABEL}-`}`;

@@ -53,7 +53,9 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
     );
   const consent = getRiskConsent(invocation);
   await assertDeployedNameUnchanged(topology);
-  const credentials = await loadRequestedCredentials(invocation, topology, () => readClusterInNamespace(topology));
+  const credentials = await loadRequestedCredentials(invocation, topology, () =>
+    readClusterInNamespace(topology),
+  );
   const kubectl = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
   const prepared = credentials && (await prepareCredentialSecrets(kubectl, credentials));
   for (const warning of prepared?.warnings ?? []) io.log(`warning: ${warning}`);

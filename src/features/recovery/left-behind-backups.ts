@@ -62,7 +62,9 @@ async function listEarlierClusters(store: SiteStore, site: ClusterSite): Promise
   const clusters: EarlierCluster[] = [];
   for (const [newest] of Map.groupBy(newestFirst, ({ origin }) => origin.id).values()) {
     if (newest === undefined) continue;
-    const deletion = deletionSchema.safeParse(tryParseJson(await store.read(getDeletionFileName(newest.origin))));
+    const deletion = deletionSchema.safeParse(
+      tryParseJson(await store.read(getDeletionFileName(newest.origin))),
+    );
     if (newest.time > (deletion.data?.until ?? -Infinity)) clusters.push(newest);
   }
   return clusters;
@@ -82,12 +84,15 @@ export async function assertNoBackupsLeftBehind(
   const { name, stateDir, standby } = site.topology;
   if (standby !== null || (options.forceMaster ?? options.credentialsFrom) !== undefined) return;
   const found = await findEarlierClusters(site).catch((error: unknown) => {
-    io.log(`warning: cannot check whether ${name} has run here before and has backups: ${describeError(error)}`);
+    io.log(
+      `warning: cannot check whether ${name} has run here before and has backups: ${describeError(error)}`,
+    );
     return null;
   });
   if (found === null || (await hasData())) return;
   const described = found.clusters.map(
-    (each) => `${formatOriginName(each)} (the newest is ${toSingleLine(each.id)}, with data up to ${formatUtcTime(each.time)})`,
+    (each) =>
+      `${formatOriginName(each)} (the newest is ${toSingleLine(each.id)}, with data up to ${formatUtcTime(each.time)})`,
   );
   throw createRefusalError(
     `starting cluster ${name}: ${stateDir} has no cluster, so it would start empty, but ${found.location} has backups of ${described.join(" and ")}, which ran here`,
@@ -103,7 +108,11 @@ async function findEarlierClusters(
   const [last] = clusters;
   if (last === undefined) return null;
   const hasCredentials = (await store.listStems(getCredentialsId(last.origin.id))).length > 0;
-  return { location: store.location, clusters, recovery: adviseOnRecovery(site.topology, last, hasCredentials) };
+  return {
+    location: store.location,
+    clusters,
+    recovery: adviseOnRecovery(site.topology, last, hasCredentials),
+  };
 }
 
 function adviseOnRecovery(topology: Topology, last: EarlierCluster, hasCredentials: boolean): Advice {
@@ -111,7 +120,8 @@ function adviseOnRecovery(topology: Topology, last: EarlierCluster, hasCredentia
   const source = last.id.startsWith("chain-") ? ["--to-time", "latest"] : ["latest"];
   const restore = vedette`restore ${source} --from-cluster ${name}`;
   if (hasCredentials) {
-    const key = topology.backup.identityFile === null ? ", each with --identity and the file of the private key" : "";
+    const key =
+      topology.backup.identityFile === null ? ", each with --identity and the file of the private key" : "";
     return advise`${vedette`up --credentials-from ${name}`} and ${restore}${key}`;
   }
   // A restore runs on a host, which needs a deployment first.
@@ -127,7 +137,10 @@ function formatEmptyStart({ redis }: Topology): Advice {
  * Records in the store that the site's clusters were deleted, so that `assertNoBackupsLeftBehind` accepts a new one. Writes
  * nothing if they have no backups, as after a rehearsal. Only warns on failure.
  */
-export async function recordClusterDeletion({ io }: Pick<Invocation, "io">, site: ClusterSite): Promise<void> {
+export async function recordClusterDeletion(
+  { io }: Pick<Invocation, "io">,
+  site: ClusterSite,
+): Promise<void> {
   try {
     const store = await site.openStore();
     for (const { origin, time } of await listEarlierClusters(store, site))

@@ -29,9 +29,13 @@ function getLocalSite(topology: Topology): ClusterSite {
 }
 
 /** Applies `assertNoBackupsLeftBehind` to a cluster on this machine whose state directory has no marker. */
-export async function assertNoLocalBackupsLeftBehind(invocation: Invocation, topology: Topology): Promise<void> {
+export async function assertNoLocalBackupsLeftBehind(
+  invocation: Invocation,
+  topology: Topology,
+): Promise<void> {
   // The start refuses these itself, and knows where the state is.
-  if ((findStateLocationFile(topology) ?? findAbandonedStateDir(topology, getStatePaths(topology))) !== null) return;
+  if ((findStateLocationFile(topology) ?? findAbandonedStateDir(topology, getStatePaths(topology))) !== null)
+    return;
   await assertNoBackupsLeftBehind(invocation, getLocalSite(topology), async () => {
     const { runtime } = createCliContext(invocation.io, invocation.options, topology, NO_SECRETS);
     return (await runtime.nodeRecords.read()).redis.some(({ hasData }) => hasData);

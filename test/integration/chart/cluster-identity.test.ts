@@ -9,10 +9,16 @@ import { HELM_BINARY } from "../../support/kubernetes-cluster.ts";
 
 const COMMON_YAML = "runtime: kubernetes\nkubernetes: { namespace: data, vedetteImage: 'vedette:1' }\n";
 const END = "the test ends here";
+const READY_SUPERVISOR = {
+  kind: "StatefulSet",
+  metadata: { name: "cache-supervisor", generation: 1 },
+  spec: { replicas: 1 },
+  status: { observedGeneration: 1, replicas: 1, updatedReplicas: 1, readyReplicas: 1 },
+};
 
 /**
  * A fake `kubectl` whose namespace has the stopped cluster `cache`, with the ID `1a2b3c4d-1` and point-in-time recovery. It
- * fails at the first change other than a label.
+ * fails at a deletion, and once the objects are applied.
  */
 const KUBECTL = `#!/bin/sh
 cd "\${0%/*}"
@@ -23,8 +29,9 @@ case "$*" in
   *"get configmap cache-topology"*defaults*) printf 99 ;;
   *"get configmap cache-state"*) printf '%s' '{ "data": { "cluster.json": "{ \\"id\\": \\"1a2b3c4d-1\\" }" } }' ;;
   *"get configmaps -l $(cat label 2>/dev/null || echo none) "*) echo cache ;;
-  *"get statefulsets"*) echo '{ "items": [] }' ;;
-  *apply*|*create*|*delete*) echo '${END}' >&2; exit 1 ;;
+  *"get statefulsets,deployments,pods"*=cache*) echo '{ "items": [${JSON.stringify(READY_SUPERVISOR)}] }' ;;
+  *"get statefulsets "*) echo '{ "items": [] }' ;;
+  *" exec "*|*deployments,pods*|*delete*) echo '${END}' >&2; exit 1 ;;
 esac
 `;
 

@@ -127,7 +127,9 @@ function assertNotOwnCredentials(
   if (own === undefined) return;
   const others = matches.filter((each) => each !== own).map(formatOriginName);
   const repeat =
-    others.length === 0 ? "" : `, or pass the full name of the cluster that it replaces: ${others.join(", ")}`;
+    others.length === 0
+      ? ""
+      : `, or pass the full name of the cluster that it replaces: ${others.join(", ")}`;
   throw createRefusalError(
     `starting a replacement for ${formatOriginName(own)}: vedette.yaml selects that cluster itself`,
     advise`for a rehearsal or a replacement, ${SEPARATION_ADVICE[runtime]}; to start or change that cluster, omit --credentials-from${repeat}`,

@@ -43,7 +43,8 @@ export async function runUpWithCredentialsCommand(
   const credentials =
     credentialsFile === undefined
       ? await loadRequestedCredentials(invocation, topology, () =>
- readExistingCluster(createCliContext(invocation.io, invocation.options, topology, NO_SECRETS)))
+          readExistingCluster(createCliContext(invocation.io, invocation.options, topology, NO_SECRETS)),
+        )
       : validateCredentials(
           tryParseJson(readText(credentialsFile)),
           `reading ${credentialsFile}`,
