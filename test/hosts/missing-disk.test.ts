@@ -49,6 +49,16 @@ describe.runIf(HAS_HOSTS)("a missing disk", { timeout: 600_000 }, () => {
     await cluster.vedette("up", "--yes");
     expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("yes");
 
+    // The configuration is on the missing disk too, so only the backups show that the cluster exists.
+    await cluster.vedette("backup");
+    await cluster.vedette("down");
+    await runOnAllHosts(
+      "systemctl stop 'vedette*' && mv /var/lib/vedette /var/lib/away && mv /etc/vedette /etc/away",
+    );
+    const refusal = await cluster.run("up", "--yes");
+    await runOnAllHosts("mv -T /var/lib/away /var/lib/vedette && mv -T /etc/away /etc/vedette");
+    expect([refusal.code, refusal.err]).toEqual([1, expect.stringContaining("has backups of test-")]);
+
     // The advice for disks that are gone.
     await runOnAllHosts("systemctl stop 'vedette*' && rm -rf /var/lib/vedette");
     await cluster.vedette("clean", "--yes");

@@ -1,4 +1,4 @@
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { getBackupDir } from "../../src/config/topology.ts";
@@ -42,6 +42,10 @@ it.runIf(HAS_HOSTS)("gives every host of a replacement the lost cluster's passwo
   const up = ["up", "--yes", "--credentials-from", cluster.name, "--identity", "identity", "--store", store];
 
   expect((await cluster.run(...up)).err).toContain("selects that cluster itself");
+  const original = readFileSync(cluster.file, "utf8");
+  cluster.configure(JSON.stringify({ security }));
+  expect((await cluster.run("clean", "--yes")).err).toContain("vedette.yaml lacks: backup encryption");
+  writeFileSync(cluster.file, original);
   await cluster.vedette("clean", "--yes");
   rmSync(workerFile);
   expect((await cluster.run(...up)).err).toContain("previous password is valid");

@@ -24,7 +24,9 @@ export async function readClusterInNamespace(topology: Topology): Promise<Existi
   const deployed = await readDeployedTopology(topology);
   return {
     ids: marker === undefined ? [] : [marker.copyId ?? marker.id],
-    protections: deployed === null ? [] : listProtections(deployed),
+    // A Helm release is configured by its values. `up` and `clean` refuse it until it is uninstalled.
+    protections:
+      deployed === null || deployed.kubernetes.helmRelease !== null ? [] : listProtections(deployed),
   };
 }
 

@@ -50,7 +50,9 @@ it("names the newest data, and advises the commands that restore it", async () =
   await writeAofChainManifest(store, chain);
   await store.replace(`credentials-${chain.origin?.id}.json`, "{}");
   expect((await expectVedetteError(start())).next).toMatch(
-    new RegExp(`up --credentials-from ${name}.*restore --to-time latest --from-cluster ${name}.*--identity`),
+    new RegExp(
+      `up --credentials-from ${name} --identity FILE.*restore --to-time latest --from-cluster ${name}`,
+    ),
   );
 });
 

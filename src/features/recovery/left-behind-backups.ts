@@ -120,9 +120,11 @@ function adviseOnRecovery(topology: Topology, last: EarlierCluster, hasCredentia
   const source = last.id.startsWith("chain-") ? ["--to-time", "latest"] : ["latest"];
   const restore = vedette`restore ${source} --from-cluster ${name}`;
   if (hasCredentials) {
-    const key =
-      topology.backup.identityFile === null ? ", each with --identity and the file of the private key" : "";
-    return advise`${vedette`up --credentials-from ${name}`} and ${restore}${key}`;
+    const start =
+      topology.backup.identityFile === null
+        ? vedette`up --credentials-from ${name} --identity FILE`
+        : vedette`up --credentials-from ${name}`;
+    return advise`${start} and ${restore}`;
   }
   // A restore runs on a host, which needs a deployment first.
   const needsStart = RUNTIME_TRAITS[topology.runtime].deploysOverSsh;
