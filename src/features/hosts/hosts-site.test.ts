@@ -15,7 +15,7 @@ it("refuses a first deployment to hosts with the backups of a cluster that was n
   const { topology: deployed } = createTestDeployment(`backup: { dir: ${stateDir}/backups }`);
   const topology = { ...deployed, stateDir };
   const io = { ...createSilentIo(), log: (line: string) => expect.unreachable(line) };
-  const invocation = { io, options: {}, topology } as WorkstationInvocation;
+  const invocation = { io, options: {}, topology } as unknown as WorkstationInvocation;
   const deploy = () => assertNoHostBackupsLeftBehind(invocation, [{ session, deployed: null }]);
   await deploy();
 
