@@ -61,6 +61,7 @@ export async function runRoutedCommand(
     selectClusterInSuggestions(options.into ?? options.file);
     await assertAllowedOnStandby(spec, options, topology);
     await assertAllowedAfterTakeover(spec, invocation);
+    await assertStateNotMissing(spec, invocation, topology);
     return runHere();
   }
   const route = routes[routeName];
@@ -170,6 +171,18 @@ async function assertAllowedAfterTakeover({ usage }: CliCommandSpec, invocation:
   if (command !== "start" && command !== "restart" && !isFullRestore) return;
   const { assertCommandNotReplaced } = await import("../features/standby/replaced-command.ts");
   await assertCommandNotReplaced(invocation, command);
+}
+
+/** Refuses the commands that would create an empty cluster next to its own backups. */
+async function assertStateNotMissing(
+  { usage }: CliCommandSpec,
+  invocation: Invocation,
+  topology: Topology,
+): Promise<void> {
+  if (!/^(?:up|start|restart|upgrade)\b/.test(usage) || existsSync(join(topology.stateDir, "cluster.json")))
+    return;
+  const { assertNoLocalBackupsLeftBehind } = await import("../features/recovery/local-site.ts");
+  await assertNoLocalBackupsLeftBehind(invocation, topology);
 }
 
 /** Applies a pod's refusal without reading the configuration, which `init` must not need. */
