@@ -31,7 +31,7 @@ it(
     const root = mkdtempSync(join(tmpdir(), "vedette-guide-"));
     const sites: { dir: string; file: string }[] = [];
     onTestFinished(async () => {
-      for (const { dir, file } of sites) await runVedetteAsync(dir, "-f", file, "down");
+      for (const { dir, file } of sites) await runVedetteAsync(dir, "-f", file, "down", "--force");
       rmSync(root, { recursive: true, force: true });
     });
     const identity = await generateIdentity();

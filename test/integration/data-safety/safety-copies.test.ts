@@ -113,7 +113,7 @@ describe("a host crash", () => {
     await writeKeys(cluster, "last", 100);
     await waitForObservation(cluster, REPLICA);
     for (const id of [...cluster.listSentinelIds(), MASTER]) await cluster.kill(id);
-    await runOrFail(cluster, "down", "--yes");
+    await runOrFail(cluster, "down", "--accept", "lost-writes");
     removeLastWrites(cluster);
     await cluster.up({ supervisor: true });
     await expectKeysEverywhere(cluster, 100);
