@@ -28,5 +28,5 @@ monitoring:
 # Run the nodes in containers instead of local processes. See docs/guides/docker.md.
 # runtime: docker
 
-# Create a backup every night. See docs/guides/backups.md.
+# A cache has no backups unless the file schedules them. See docs/guides/backups.md.
 # backup: { schedule: "0 2 * * *" }

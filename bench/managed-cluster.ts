@@ -20,6 +20,7 @@ import type { WriteLoad } from "./write-load.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import type { SupervisableRuntime } from "../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../src/runtimes/interface/aux-service-host.ts";
+import { withoutDefaultBackups } from "../test/support/backup-yaml.ts";
 
 /** The number of ports that one cluster uses: four for Redis nodes, followed by three for Sentinels. */
 export const PORTS_PER_CLUSTER = 7;
@@ -60,7 +61,9 @@ export class ManagedCluster {
     const sentinel = JSON.stringify({ port: ports.first + REDIS_NODE_COUNT, downAfter });
     writeFileSync(
       join(dir, "vedette.yaml"),
-      `redis: { port: ${ports.first}, replicas: ${replicas}, config: ${config} }\nsentinel: ${sentinel}\n${extraYaml}`,
+      withoutDefaultBackups(
+        `redis: { port: ${ports.first}, replicas: ${replicas}, config: ${config} }\nsentinel: ${sentinel}\n${extraYaml}`,
+      ),
     );
     const { topology } = loadTopology(join(dir, "vedette.yaml"), dir);
     await ensureSecrets(topology, Date.now());

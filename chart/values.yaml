@@ -58,6 +58,7 @@ size: dev
 
 # -- Any other settings of `vedette.yaml`, such as `{ durability: confirmed, redis: { config: { maxmemory: 2gb } } }`.
 # `security.users` adds ACL users, each with `rules` and a `passwordSecret`: an existing Secret with the key `password`.
+# The supervisor creates a backup every night, unless you set `backup.schedule: off` or `profile: cache`.
 config: {}
 # -- Used by `vedette up`, which passes the text of its `vedette.yaml`. Do not set it.
 configFile: ""

@@ -53,6 +53,9 @@ The `vedette.yaml` that all pods read, and the values that are derived from it.
 {{- end }}
 {{- end }}
 {{- end }}
+{{- if eq (toJson ($file.backup | default dict).schedule) "false" }}
+{{- $_ := set $file.backup "schedule" "off" }}
+{{- end }}
 {{- toYaml $file }}
 {{ end }}
 {{- end }}

@@ -19,13 +19,14 @@ import { ObservedCluster } from "./observed-cluster.ts";
 /**
  * The Sentinel timings are shorter than in production because a test waits for every failover. With Sentinel's default
  * `INFO` period, `settled` would take 10 s after every change. A test cluster holds no real data, so any client can
- * connect, and a test may kill all replicas.
+ * connect, a test may kill all replicas, and no backup is scheduled.
  */
 const TEST_DEFAULTS = {
   "sentinel.downAfter": "1500ms",
   "sentinel.periods.info": "500ms",
   security: "off",
   durability: "async",
+  "backup.schedule": "off",
 };
 
 export interface StartOptions {

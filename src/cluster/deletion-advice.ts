@@ -24,7 +24,7 @@ export function adviseOnDeletion(
     backup === undefined ? vedette`backup list` : vedette`restore ${backup.id} ${store} ${keys}`;
   if (!(wasArchiving ?? pointInTime) || intactAt === undefined)
     return backup === undefined
-      ? advise`every earlier backup has failed verification; run ${fromBackup} to see what else can be restored`
+      ? advise`no usable backup has these keys; run ${fromBackup} to see what else can be restored`
       : advise`run ${fromBackup} to copy the missing keys back`;
   // A restore includes the whole second that it names, and the deletion may have come later in the second of `intactAt`.
   const time = `${new Date(intactAt - 1000).toISOString().slice(0, 19)}Z`;

@@ -24,6 +24,8 @@ export interface ScheduledTaskStatus {
   error: string | null;
   /** Set by `vedette backup --scheduled` to request a run now. The start of that run removes it. */
   isRequested?: true;
+  /** With the default backup schedule, the most keys that the cluster had at the start of a run. */
+  mostKeys?: number;
 }
 
 /** The last restore test of the cluster's own data that passed or failed. One with an unknown result is not recorded. */

@@ -46,8 +46,8 @@ ${renderDataSettings(profile)}
 
 ${runtime === undefined ? RUNTIME_EXAMPLE : `# Where the nodes run.\nruntime: ${runtime}`}
 
-# Create a backup every night. See docs/guides/backups.md.
-# backup: { schedule: "0 2 * * *" }
+# By default, a cluster that is not a cache creates a backup every night. See docs/guides/backups.md.
+# backup: { schedule: "0 */6 * * *" }
 
 # Send alerts to a receiver. See docs/guides/monitoring.md.
 # monitoring: { alertmanager: { webhook: "https://example.com/alerts" } }

@@ -155,6 +155,8 @@ class TopologyResolver {
       this.#values.addPresets({ runtime: implied }, { from: "derived", reason: "hosts is set" });
     const selected = runtime ?? RUNTIME_KINDS.find((kind) => kind === raw.runtime) ?? implied;
     if (selected !== undefined) CONVENTIONS[selected].applyDefaults?.(raw.security, this.#values);
+    if ([raw.profile].flat().includes("cache"))
+      this.#values.addPresets({ "backup.schedule": "off" }, { from: "profile", name: "cache" });
     this.#settings = ROOT_SECTION.read(raw, "", this.#values);
     if (runtime !== undefined && runtime !== this.#settings.runtime) {
       this.#settings.runtime = runtime;
@@ -206,6 +208,7 @@ class TopologyResolver {
       usesDefault: {
         auth: security.auth === "acl" && this.#values.origins.get("security.auth")?.from === "default",
         durability: settings.durability === null,
+        backupSchedule: this.#values.origins.get("backup.schedule")?.from === "default",
       },
       failover: settings.failover,
       file: this.#file,

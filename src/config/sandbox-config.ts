@@ -102,6 +102,7 @@ export function renderSandboxConfig(
     ),
   );
   setKey(["console"], "off");
+  setKey(["backup", "schedule"], "off");
   setKey(["production"], false);
   setKey(["redis", "port"], firstPort);
   setKey(["sentinel", "port"], sentinelPort);

@@ -94,7 +94,7 @@ export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
   usesDefaultImage?: boolean;
   durability: Durability;
   /** Which of these settings the file leaves to the general default. */
-  usesDefault: { auth: boolean; durability: boolean };
+  usesDefault: { auth: boolean; durability: boolean; backupSchedule: boolean };
   /** Absolute path of vedette.yaml, or null for the built-in defaults. */
   file: string | null;
   /** The absolute directory against which relative paths in the configuration file are resolved. */

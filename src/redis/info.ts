@@ -247,6 +247,15 @@ export function getKeyspaceInfo(info: ParsedInfo): Record<string, number> {
   return keys;
 }
 
+/** Like `getKeyspaceInfo`, but counts only the keys without a TTL. */
+export function getLastingKeyCounts(info: ParsedInfo): Record<string, number> {
+  const countExpiring = (db: string): number =>
+    Number(/\bexpires=(\d+)/.exec(info.get("keyspace")?.get(db) ?? "")?.[1] ?? 0);
+  return Object.fromEntries(
+    Object.entries(getKeyspaceInfo(info)).map(([db, count]) => [db, count - countExpiring(db)]),
+  );
+}
+
 /** Returns true if the `keyspace` section of `INFO` reports a key with a TTL. */
 export function hasExpiringKeys(info: ParsedInfo): boolean {
   return [...(info.get("keyspace")?.values() ?? [])].some((value) => /\bexpires=[1-9]/.test(value));

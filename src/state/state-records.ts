@@ -198,6 +198,7 @@ const scheduledRunSchema = z.object({
   attempts: z.number(),
   error: z.string().nullable(),
   isRequested: z.literal(true).exactOptional(),
+  mostKeys: z.number().exactOptional(),
 });
 
 /** Returns the state record with the outcome of a scheduled task's last run. */

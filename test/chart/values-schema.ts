@@ -201,6 +201,8 @@ function createObjectSchema(properties: Record<string, JsonSchema>): JsonSchema 
 function adaptToHelm(schema: object): JsonSchema {
   const adapt = (key: string, value: unknown) => {
     if (key === "pattern" && String(value).includes("(?!")) return undefined;
+    if (key === "schedule")
+      return { ...(value as JsonSchema), type: undefined, anyOf: [{ type: "string" }, { enum: [false] }] };
     const isOnOff = String((value as JsonSchema | null)?.["enum"]) === "on,off";
     return isOnOff ? { ...(value as JsonSchema), type: undefined, enum: ["on", "off", true, false] } : value;
   };

@@ -37,7 +37,7 @@ describe.runIf(HAS_HOSTS)("a compromised host", () => {
     await runScriptOnHost(
       attacker,
       `sed -i 's/^{"revision":[0-9]*/{"revision":999/' ${configDir}/revision.json
-      echo 'backup: { dir: ${target} }' >>${configDir}/vedette.yaml`,
+      sed -i 's|^backup:$|backup:\\n  dir: ${target}|' ${configDir}/vedette.yaml`,
     );
     cluster.configure("redis: { config: { timeout: 777 } }");
     // Like a forged reply, this makes the host refuse the command after the deployment.

@@ -241,7 +241,7 @@ class ClusterBuilder {
       runtime: "local",
       production: false,
       durability: "async",
-      usesDefault: { auth: false, durability: false },
+      usesDefault: { auth: false, durability: false, backupSchedule: false },
       failover: { detection: "standard", onCrash: true, propagate: true },
       images: { redis: ENGINE_IMAGES.redis, ...AUX_SERVICE_IMAGES },
       resources: { memoryBytes: null, cpus: null },

@@ -18,6 +18,7 @@ import {
 } from "./test-hosts.ts";
 import { waitFor } from "./wait-timeout.ts";
 import { copyClusterLogs } from "./kept-logs.ts";
+import { withoutDefaultBackups } from "./backup-yaml.ts";
 
 /** A test cluster on the hosts in `TEST_HOSTS`. This machine is its workstation. */
 export class HostsCluster {
@@ -55,7 +56,10 @@ export class HostsCluster {
    */
   configure(yaml = ""): void {
     const defaults = { hosts: HOST_NAMES, sshConfig: SSH_CONFIG, monitoring: "off", console: "off" };
-    writeFileSync(this.file, stringify({ name: this.name, ...defaults, ...(parse(yaml) as object | null) }));
+    writeFileSync(
+      this.file,
+      withoutDefaultBackups(stringify({ name: this.name, ...defaults, ...(parse(yaml) as object | null) })),
+    );
   }
 
   get topology(): Topology {

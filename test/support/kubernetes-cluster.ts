@@ -9,6 +9,7 @@ import { CONTAINER_PID_FILE } from "../../src/render/node-start-env.ts";
 import type { LostWrites } from "../../src/state/lost-writes-store.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { listAllNodes, type ClusterNode, type Topology } from "../../src/config/topology.ts";
+import { withoutDefaultBackups } from "./backup-yaml.ts";
 
 /**
  * A shell command that takes `stop`, `start`, `cut` or `heal` and the name of a Kubernetes node. If it is
@@ -155,7 +156,10 @@ export class KubernetesCluster {
     const kubernetesSection = `kubernetes: { namespace: ${this.namespace}, vedetteImage: "${getVedetteImage()}", storage: 1Gi${kubernetesYaml} }`;
     const keepsImage = SERVER_IMAGE === undefined || /\b(?:images|engine):/.test(yaml);
     const images = keepsImage ? "" : `images: { redis: "${SERVER_IMAGE}" }\n`;
-    writeFileSync(this.file, `name: cache\nruntime: kubernetes\n${kubernetesSection}\n${images}${yaml}`);
+    writeFileSync(
+      this.file,
+      withoutDefaultBackups(`name: cache\nruntime: kubernetes\n${kubernetesSection}\n${images}${yaml}`),
+    );
   }
 
   get topology(): Topology {

@@ -21,6 +21,7 @@ import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { formatLogTail } from "../../src/runtimes/local/process-launcher.ts";
 import { holdsFilesOf } from "../../src/features/safety-copies/stored-copies.ts";
+import { withoutDefaultBackups } from "./backup-yaml.ts";
 import { copyClusterLogs } from "./kept-logs.ts";
 
 /** The security settings for live tests, from `TEST_SECURITY`, such as `{ auth: acl, tls: on }`. */
@@ -131,7 +132,9 @@ export class LiveCluster {
     const text = `name: live${basePort}\n${redis}${sentinel}${monitoring}${consoleYaml}${durability}${yaml}\n${security}`;
     writeFileSync(
       join(dir, "vedette.yaml"),
-      text.replaceAll("BASE", String(basePort)).replaceAll("SENTINELS", String(basePort + 5)),
+      withoutDefaultBackups(text)
+        .replaceAll("BASE", String(basePort))
+        .replaceAll("SENTINELS", String(basePort + 5)),
     );
     prepareDir(dir);
     await ensureSecrets(loadTopology(join(dir, "vedette.yaml"), dir, kind).topology, Date.now());

@@ -195,7 +195,11 @@ export class LoopbackHosts {
   private install(name: string): void {
     const dir = this.getHostDir(name);
     mkdirSync(dir, { mode: 0o700, recursive: true });
-    const backup = { dir: join(dir, "backups"), ...(this.settings["backup"] as object | undefined) };
+    const backup = {
+      dir: join(dir, "backups"),
+      schedule: "off",
+      ...(this.settings["backup"] as object | undefined),
+    };
     writeFileSync(
       join(dir, "vedette.yaml"),
       stringify({ ...this.settings, stateDir: join(dir, "state"), backup }),

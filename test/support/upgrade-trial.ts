@@ -9,11 +9,11 @@ import { readData } from "../workload/read-data.ts";
 import { RecordingClients } from "../workload/recording-clients.ts";
 import { waitFor } from "./wait-timeout.ts";
 
-/** The settings that an upgrade trial needs. They leave no changed default open. */
+/** The settings that an upgrade trial needs. They leave no changed default open, and the previous build accepts them. */
 export const UPGRADE_YAML = `security: { auth: acl, tls: on }
 durability: fenced
 profile: store
-backup: { pointInTime: true, archiveInterval: 10s }
+backup: { schedule: "0 0 1 1 *", pointInTime: true, archiveInterval: 10s }
 `;
 
 /**

@@ -1,5 +1,5 @@
 import type { BackupSettings } from "../../config/settings/backup-settings.ts";
-import { getBackupStoreLocation } from "../../config/topology.ts";
+import { getBackupStoreLocation, type Topology } from "../../config/topology.ts";
 import { shouldSaveCredentials } from "../backup-location.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { advise, APPLY_CONFIG, setting, vedette } from "../../base/remedy.ts";
@@ -21,13 +21,18 @@ export function checkBackups(view: SnapshotWithTopology): Finding[] {
   ].filter((each) => each !== null);
 }
 
+/** A job that the file has not asked for must not fail a health check. `VedetteBackupFailed` fires with either severity. */
+function getScheduleSeverity({ usesDefault }: Topology): Finding["severity"] {
+  return usesDefault.backupSchedule ? "info" : "warning";
+}
+
 /**
  * Reports that the last scheduled backup failed. A successful manual backup does not clear this, because it
  * may use different credentials.
  */
 function checkScheduledBackup({ topology, snapshot: { backup } }: SnapshotWithTopology): Finding | null {
   if (!backup?.error || topology.backup.schedule === null) return null;
-  return createFinding("BACKUP_FAILED", "warning", null, {
+  return createFinding("BACKUP_FAILED", getScheduleSeverity(topology), null, {
     message: `the scheduled backup at ${new Date(backup.at).toISOString()} failed: ${backup.error}`,
     action: advise`fix the cause, then run ${vedette`backup --scheduled`}`,
   });
@@ -50,7 +55,7 @@ function checkNewestBackup({
  */
 function checkBackupPruning({ topology, snapshot: { prune } }: SnapshotWithTopology): Finding | null {
   if (!prune?.error || topology.backup.schedule === null) return null;
-  return createFinding("PRUNE_FAILED", "warning", null, {
+  return createFinding("PRUNE_FAILED", getScheduleSeverity(topology), null, {
     message: `pruning old backups failed at ${new Date(prune.at).toISOString()}: ${prune.error}`,
     action: advise`fix the cause, then run ${vedette`backup --scheduled`}`,
   });

@@ -27,10 +27,10 @@ export const BACKUP_FINDINGS = {
     rank: 730,
     reportedBy: "status",
     group: "backups",
-    severities: ["warning"],
+    severities: ["warning", "info"],
     risk: "a restore would have to use an older backup",
     meaning:
-      "The last scheduled backup failed. A manual backup does not clear the finding, because it may use different credentials.",
+      "The last scheduled backup failed. A manual backup does not clear the finding, because it may use different credentials. With the default schedule, the finding is informational.",
     action: "Fix the cause in the message, then run `vedette backup --scheduled`.",
   },
   BACKUP_MISSING: {
@@ -48,9 +48,10 @@ export const BACKUP_FINDINGS = {
     rank: 740,
     reportedBy: "status",
     group: "backups",
-    severities: ["warning"],
+    severities: ["warning", "info"],
     risk: "backups accumulate until there is no space for the next one",
-    meaning: "The scheduled backup succeeded, but old backups could not be deleted.",
+    meaning:
+      "Old backups could not be deleted after the scheduled backup. With the default schedule, the finding is informational.",
     action:
       "Fix the cause in the message, then run `vedette backup --scheduled`. With S3 Object Lock, set `backup.keep` to keep backups for longer than the lock.",
   },

@@ -1,6 +1,7 @@
 import { Cron } from "croner";
 import * as z from "zod";
 import {
+  defineConfigKey,
   defineNullableKey,
   defineEnumKey,
   defineDirectoryKey,
@@ -32,10 +33,22 @@ export const DEFAULT_BACKUP_RETENTION = { hourly: 24, daily: 7, weekly: 4, month
  */
 export type BackupRetention = typeof DEFAULT_BACKUP_RETENTION;
 
-function cronKey(description: string, example: string) {
-  const createSchema = () => stringSchema(`a cron expression such as "${example}"`, isCronExpression);
-  return defineOptionalKey(createSchema, "never", `${description}, as a cron expression`);
-}
+const DEFAULT_SCHEDULE = "0 2 * * *";
+
+/** Resolves to null if no backups are scheduled. */
+const scheduleKey: ConfigKey<string | null> = defineConfigKey(
+  () =>
+    stringSchema(
+      `off or a cron expression such as "${DEFAULT_SCHEDULE}"`,
+      (text) => text === "off" || isCronExpression(text),
+    ),
+  `When the supervisor creates a backup, as a cron expression, or off; default: \`${DEFAULT_SCHEDULE}\` within the free disk space, or off with profile: cache`,
+  (raw, path, values) => {
+    const schedule = values.resolve(path, raw, DEFAULT_SCHEDULE);
+    return schedule === "off" ? null : schedule;
+  },
+  (schedule) => schedule ?? "off",
+);
 
 /**
  * Returns true for a valid five-field cron expression. A sixth field for seconds is rejected, because it
@@ -173,8 +186,12 @@ const BACKUP_KEYS = {
     "The databases that are flushed routinely; deleting their keys is no incident, and pins no backup",
     (given) => given.join(", ") || "none",
   ),
-  schedule: cronKey("When the supervisor creates a backup", "0 2 * * *"),
-  drill: cronKey("When the supervisor runs `vedette test-restore`", "0 4 * * 0"),
+  schedule: scheduleKey,
+  drill: defineOptionalKey(
+    () => stringSchema('a cron expression such as "0 4 * * 0"', isCronExpression),
+    "never",
+    "When the supervisor runs `vedette test-restore`, as a cron expression",
+  ),
   timeZone: defineOptionalKey(
     () => stringSchema("a time zone such as Europe/Berlin", isTimeZone),
     "the host's time zone",
@@ -191,4 +208,8 @@ const BACKUP_KEYS = {
 };
 
 /** The `backup` section of `vedette.yaml`, which configures how backups are created and retained. */
-export const BACKUP_SECTION = defineSection(BACKUP_KEYS, "Backups and their retention");
+export const BACKUP_SECTION = defineSection(
+  BACKUP_KEYS,
+  "Backups and their retention",
+  zodRequirementError("be a mapping such as { schedule: off }"),
+);

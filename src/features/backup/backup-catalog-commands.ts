@@ -8,7 +8,11 @@ import { readBackupCatalog, findBackup, includeHiddenBackup } from "./catalog/ba
 import { assertBackupsDeleted, deleteBackupsOperation } from "./catalog/delete-backups.ts";
 import { findImportKeepReason } from "./catalog/import-policy.ts";
 import { readImportEvidence } from "./catalog/store-heartbeat.ts";
-import { listPrunableBackups, evaluateRetention } from "./catalog/retention-policy.ts";
+import {
+  listPrunableBackups,
+  evaluateDefaultRetention,
+  evaluateRetention,
+} from "./catalog/retention-policy.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
@@ -23,6 +27,8 @@ import { findSafetyCopy, isSafetyCopyId } from "../safety-copies/copy-catalog.ts
 import { renderSafetyCopy, renderSafetyCopyTable } from "../safety-copies/render-copies.ts";
 import { toSafetyCopyJson } from "../safety-copies/copy-state.ts";
 import { pluralize } from "../../base/units.ts";
+import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
+import { measureSpareBytes } from "./free-space.ts";
 import { findLocationKeepReason } from "./catalog/location-policy.ts";
 import { pruneBackupsOperation, toRetentionJson } from "./catalog/prune-backups.ts";
 
@@ -60,18 +66,21 @@ export async function runBackupPruneCommand(invocation: Invocation): Promise<num
   // An error of the store may have prevented the pins of these backups.
   const open = listOpenIncidents({ incidents: await ctx.runtime.store.read(INCIDENTS_RECORD) });
   const baselineId = (await ctx.runtime.store.read(KEY_COUNT_BASELINE_RECORD))?.id;
-  const decisions = evaluateRetention(backups, ctx.topology.backup.keep, owner).map(
-    ({ backup, keepReasons }) => {
-      const hasMovedAlong = isInProject && owner.isInHistory(backup);
-      const incident = open.find((each) => each.backup?.id === backup.id);
-      const reason =
-        findImportKeepReason(backup, evidence, owner.now) ??
-        findLocationKeepReason(backup.origin, ownLocation, hasMovedAlong) ??
-        (incident === undefined ? null : `incident ${incident.id}`) ??
-        (backup.id === baselineId && keepReasons.length === 0 ? "baseline of the key count" : null);
-      return { backup, keepReasons: reason === null ? keepReasons : [...keepReasons, reason] };
-    },
-  );
+  const { keep } = ctx.topology.backup;
+  const byPolicy =
+    isStartedBySupervisor() && ctx.topology.usesDefault.backupSchedule
+      ? evaluateDefaultRetention(backups, keep, owner, await measureSpareBytes(ctx, store))
+      : evaluateRetention(backups, keep, owner);
+  const decisions = byPolicy.map(({ backup, keepReasons }) => {
+    const hasMovedAlong = isInProject && owner.isInHistory(backup);
+    const incident = open.find((each) => each.backup?.id === backup.id);
+    const reason =
+      findImportKeepReason(backup, evidence, owner.now) ??
+      findLocationKeepReason(backup.origin, ownLocation, hasMovedAlong) ??
+      (incident === undefined ? null : `incident ${incident.id}`) ??
+      (backup.id === baselineId && keepReasons.length === 0 ? "baseline of the key count" : null);
+    return { backup, keepReasons: reason === null ? keepReasons : [...keepReasons, reason] };
+  });
   if (options.json !== true)
     io.out(renderRetentionTable(decisions, store.location, ctx.clock.now(), io.colors, unreadable));
   else for (const { id, reason } of unreadable) io.log(`${id} is kept, because it is unreadable: ${reason}`);

@@ -25,6 +25,7 @@ import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-m
 import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-rdb.ts";
 import { saveCredentialsWithBackup } from "./credentials/save-credentials.ts";
 import { assertSpaceForBackup } from "./free-space.ts";
+import { waitForDefaultBackup } from "./scheduled-backup.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import {
   getRequestedBackupSourceNode,
@@ -57,6 +58,7 @@ export async function createBackup(
   onProgress: (progress: BackupProgress) => void = () => {},
 ): Promise<BackupManifest> {
   const action = `backing up ${ctx.topology.name}`;
+  await waitForDefaultBackup(ctx, signal);
   const observed = await observeCluster(ctx);
   const snapshot = request.holdsLease === true ? withoutOwnOperation(observed) : observed;
   const { node, source } = resolveSourceNode(ctx, snapshot, request, action);
@@ -73,11 +75,13 @@ export async function createBackup(
       // A backup on the other side of a partition may start in the same second.
       const idSuffix = snapshot.unreachableHosts === undefined ? "" : getLocalHostIdSuffix(ctx.topology);
       const job = { ctx, action, origin, idSuffix, node, source, epoch, request, rdb, signal, onProgress };
+      const reservedBytes = await getReservedBytes(ctx.topology, snapshot, request.store);
+      const isDefault = request.isScheduled === true && ctx.topology.usesDefault.backupSchedule;
+      await assertSpaceForBackup(ctx, node, request.store, action, isDefault ? reservedBytes : undefined);
       const { manifest, settingsError } = await takeVerifiedBackup(job);
       await appendBackupHistory(ctx, manifest, request.store);
       await noteNewBackup(ctx, request.store, manifest);
       await pinBackupsOnKeyDrop(ctx, request.store, manifest);
-      const reservedBytes = await getReservedBytes(ctx.topology, snapshot, request.store);
       await request.store.repair?.({ cluster, signal, reservedBytes });
       if (settingsError !== null) throw createUnverifiedBackupError(manifest, settingsError);
       return manifest;
@@ -112,7 +116,6 @@ async function takeVerifiedBackup(
 ): Promise<{ manifest: BackupManifest } & Pick<NewBackupVerification, "settingsError">> {
   const { ctx, node, request, signal, action } = job;
   const startedAt = ctx.clock.monotonic();
-  await assertSpaceForBackup(ctx, node, request.store, action);
   for (let attempt = 1; ; attempt += 1) {
     const saved = await saveAndStoreSnapshot(job);
     let isComplete = false;

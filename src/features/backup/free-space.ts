@@ -7,17 +7,22 @@ import { getMemoryInfo } from "../../redis/info.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import type { BackupStore } from "./store/backup-store.ts";
+import { getReservedBytes } from "./store/store-space.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
 import { queryInfo } from "../../redis/connection.ts";
 
 /**
  * Throws if the node's disk or the backup store has less free space than the node's memory usage. An RDB file
  * is rarely larger than that.
+ *
+ * @param storeReserveBytes what must stay free in the store afterward
  */
 export async function assertSpaceForBackup(
   ctx: Context,
   node: RedisNode,
   store: BackupStore,
   action: string,
+  storeReserveBytes: number = RESERVED_DISK_BYTES,
 ): Promise<void> {
   const info = await withNodeConnection(ctx, node, (redis) => queryInfo(redis, "memory"));
   const needed = getMemoryInfo(info).usedBytes ?? 0;
@@ -27,7 +32,14 @@ export async function assertSpaceForBackup(
     (await ctx.runtime.data.getDiskUsage(node.id)).freeBytes,
     needed,
   );
-  assertFreeSpace(action, store.location, await store.getFreeBytes(), needed);
+  assertFreeSpace(action, store.location, await store.getFreeBytes(), needed, storeReserveBytes);
+}
+
+/** Returns the store's free bytes minus those that the nodes on its disk need, or null if the store has no limit. */
+export async function measureSpareBytes(ctx: Context, store: BackupStore): Promise<number | null> {
+  const freeBytes = await store.getFreeBytes();
+  if (freeBytes === null) return null;
+  return freeBytes - (await getReservedBytes(ctx.topology, await observeCluster(ctx), store));
 }
 
 /**
@@ -53,10 +65,16 @@ export async function assertLocalFreeSpace(dir: string, bytes: number, action: s
   );
 }
 
-function assertFreeSpace(action: string, location: string, free: number | null, needed: number): void {
-  if (free === null || free >= needed + RESERVED_DISK_BYTES) return;
+function assertFreeSpace(
+  action: string,
+  location: string,
+  free: number | null,
+  needed: number,
+  reserve: number = RESERVED_DISK_BYTES,
+): void {
+  if (free === null || free >= needed + reserve) return;
   throw new VedetteError(
-    `${action}: ${location} has ${prettyBytes(free)} free, but the backup needs up to ${prettyBytes(needed)} plus a reserve of ${prettyBytes(RESERVED_DISK_BYTES)}`,
+    `${action}: ${location} has ${prettyBytes(free)} free, but the backup needs up to ${prettyBytes(needed)} plus a reserve of ${prettyBytes(reserve)}`,
     {
       next: advise`free up disk space (${vedette`backup prune`} or ${vedette`backup delete ID`}), or back up to another location with --store`,
     },

@@ -16,6 +16,7 @@ import { getScheduledRunRecord, type ScheduledTask } from "../../state/state-rec
 import type { Reporter } from "../../base/reporter.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
+import { countKeysForEarlyBackup, isEarlyBackupDue } from "./early-backup-decision.ts";
 
 /** The interval between schedule checks, in ms. Schedules have a resolution of one minute. */
 const CHECK_INTERVAL_MS = 5_000;
@@ -49,6 +50,7 @@ export class ScheduledJobLauncher implements SupervisorTask {
   readonly name: string;
   readonly timeoutMs = 6 * 3_600_000;
   private lastCheckedAt = -Infinity;
+  private lastKeyCount = 0;
 
   constructor(
     private readonly job: ScheduledJob,
@@ -68,17 +70,28 @@ export class ScheduledJobLauncher implements SupervisorTask {
     // while it fetches the backup and asks for confirmation.
     if (operation !== null || (await this.runtime.store.isLocked("backup"))) return;
     this.lastCheckedAt = observedAt;
-    await this.runIfDue(this.job, observedAt);
+    await this.runIfDue(this.job, snapshot);
   }
 
-  private async runIfDue({ kind, schedule }: ScheduledJob, now: number): Promise<void> {
+  private async runIfDue({ kind, schedule }: ScheduledJob, snapshot: Snapshot): Promise<void> {
     const { runtime } = this;
+    const now = snapshot.observedAt;
+    const isDefaultBackup = kind === "backup" && this.topology.usesDefault.backupSchedule;
+    const keys = isDefaultBackup ? countKeysForEarlyBackup(snapshot) : 0;
+    // Keys count once two checks have seen them, so that a short burst of a queue causes no backup.
+    const lastingKeys = Math.min(keys, this.lastKeyCount);
+    this.lastKeyCount = keys;
     const record = getScheduledRunRecord(kind);
     const previous = await runtime.store.read(record);
     if (previous === null)
       return runtime.store.update(record, (current) => current ?? createInitialScheduleState(schedule, now));
-    const started = planScheduledRun(schedule, previous, now);
-    if (started === null || !(await this.claimRun(kind, previous, started))) return;
+    const isEarly = isEarlyBackupDue(previous, lastingKeys, now);
+    const planned = planScheduledRun(schedule, isEarly ? { ...previous, isRequested: true } : previous, now);
+    if (planned === null) return;
+    const started = isDefaultBackup
+      ? { ...planned, mostKeys: Math.max(keys, previous.mostKeys ?? 0) }
+      : planned;
+    if (!(await this.claimRun(kind, previous, started))) return;
     if (previous.running)
       await this.recordFailure(
         kind,
@@ -89,7 +102,13 @@ export class ScheduledJobLauncher implements SupervisorTask {
     this.log(`starting the scheduled ${kind} (due at ${new Date(started.lastDueAt).toISOString()})`, {
       task: this.name,
     });
-    await this.runJob(kind, started);
+    try {
+      await this.runJob(kind, started);
+    } catch (error) {
+      // The default backups give way on a disk that fills up, which can make room for the retry.
+      if (isDefaultBackup) await this.runJob("prune", started).catch(() => {});
+      throw error;
+    }
     // Pruning has its own result; a failure does not count against the backup.
     if (kind === "backup") await this.runJob("prune", started);
   }

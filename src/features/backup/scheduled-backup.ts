@@ -18,6 +18,25 @@ export async function recordScheduledBackupSuccess({ runtime }: Context): Promis
 }
 
 /**
+ * Waits while a backup of the default schedule holds the backup lock. The user has not chosen its time, so it must not
+ * make a command fail.
+ */
+export async function waitForDefaultBackup(
+  { topology, runtime: { store }, clock, report }: Context,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!topology.usesDefault.backupSchedule) return;
+  const isRunning = async (): Promise<boolean> =>
+    (await store.read(getScheduledRunRecord("backup")))?.running === true && (await store.isLocked("backup"));
+  if (!(await isRunning())) return;
+  report("waiting for the running backup to finish ...");
+  await pollIndefinitely(
+    { intervalMs: POLL_INTERVAL_MS, clock, signal },
+    async () => !(await isRunning()) || null,
+  );
+}
+
+/**
  * How long to wait for the supervisor to start the backup, in ms. It checks for due tasks every few seconds.
  */
 const START_TIMEOUT_MS = 30_000;
@@ -40,7 +59,7 @@ export async function triggerScheduledBackup(
   const action = `running the scheduled backup of ${topology.name}`;
   const { schedule } = topology.backup;
   if (schedule === null)
-    throw new UsageError(`${action}: backup.schedule is not set`, {
+    throw new UsageError(`${action}: backup.schedule is off`, {
       next: advise`run ${vedette`backup`} for a single backup, or see docs/guides/backups.md to configure a schedule`,
     });
   if (!(await runtime.supervisor.getStatus()).running)

@@ -7,6 +7,7 @@ import {
   type BackupManifest,
   type BackupVerification,
 } from "./backup-manifest.ts";
+import { waitForDefaultBackup } from "./scheduled-backup.ts";
 import { isStoreOutage, type BackupStore } from "./store/backup-store.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import { DamagedBackupError, fetchRdb, type FetchRdbRequest } from "./verification/fetch-rdb.ts";
@@ -36,6 +37,7 @@ export async function verifyBackups(
   const undecryptable =
     identities.length > 0 ? undefined : backups.find(({ encryption }) => encryption !== null);
   if (undecryptable !== undefined) throw createMissingAgeIdentityError(`verifying ${undecryptable.id}`);
+  await waitForDefaultBackup(ctx, signal);
   return withTaskLock(ctx, "backup", async () => {
     const results: BackupManifest[] = [];
     for (const manifest of backups) {

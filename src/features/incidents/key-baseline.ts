@@ -28,6 +28,7 @@ export async function recordMassDeletion(
     { ...incident, node, wasArchiving: ctx.topology.backup.pointInTime },
     { kind: "flush", by },
   );
+  if (baseline.id === null) return;
   const databases = [...new Set([...listReportedDatabases(baseline), ...deletion.databases])];
   await updateKeyBaseline(ctx, baseline, { drop: { time, keys: deletion.actual, databases } });
 }

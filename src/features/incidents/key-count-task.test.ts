@@ -4,7 +4,7 @@ import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
-import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
+import { getScheduledRunRecord, KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
 import { KeyCountDropMonitor } from "./key-count-task.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
@@ -22,10 +22,30 @@ const BASELINE = {
 
 type Keys = Record<string, number>;
 
-async function setUp(keys: Keys = KEYS, cacheDatabases: number[] = []) {
-  const store = createMemoryStore();
-  await store.write(KEY_COUNT_BASELINE_RECORD, { ...BASELINE, keys });
-  const backup = { ...topology.backup, cacheDatabases };
+/** @param backedUp the keys of the last backup, or null without one */
+async function setUp(
+  keys: Keys = KEYS,
+  cacheDatabases: number[] = [],
+  {
+    backedUp = keys,
+    schedule = "0 2 * * *",
+    ttlShare = 0,
+  }: { backedUp?: Keys | null; schedule?: string | null; ttlShare?: number } = {},
+) {
+  let isLocked = false;
+  const store = createMemoryStore({ isLocked: async () => isLocked });
+  const setBackupRunning = async (running: boolean) => {
+    isLocked = running;
+    await store.write(getScheduledRunRecord("backup"), {
+      lastDueAt: 0,
+      at: 0,
+      running,
+      attempts: 1,
+      error: null,
+    });
+  };
+  if (backedUp !== null) await store.write(KEY_COUNT_BASELINE_RECORD, { ...BASELINE, keys: backedUp });
+  const backup = { ...topology.backup, cacheDatabases, schedule };
   const calls = { flushall: 3, flushdb: 3 };
   let [time, info] = [0, ""];
   const ctx = { topology: { ...topology, backup }, runtime: { store }, clock: { now: () => time } };
@@ -42,13 +62,13 @@ async function setUp(keys: Keys = KEYS, cacheDatabases: number[] = []) {
       "# Commandstats",
       ...Object.entries(calls).map(([name, count]) => `cmdstat_${name}:calls=${count},usec=1`),
       "# Keyspace",
-      ...Object.entries(counts).map(([db, count]) => `${db}:keys=${count},expires=0`),
+      ...Object.entries(counts).map(([db, count]) => `${db}:keys=${count},expires=${count * ttlShare}`),
     ].join("\r\n");
     await task.run({ ...snapshot, keyBaseline: await store.read(KEY_COUNT_BASELINE_RECORD), ...fields });
     return (await store.read(INCIDENTS_RECORD)) ?? [];
   };
   await observe(keys);
-  return { store, observe };
+  return { store, observe, setBackupRunning };
 }
 
 it("records a deletion once, when it is seen again outside an operation", async () => {
@@ -130,4 +150,49 @@ it("does not repeat a deletion that a backup has reported first", async () => {
   const drop = { time: 5_000, keys: 0, databases: ["db0"] };
   await store.update(KEY_COUNT_BASELINE_RECORD, (baseline) => baseline && { ...baseline, drop });
   for (let i = 0; i < 3; i += 1) expect(await observe({})).toEqual([]);
+});
+
+it.each([
+  ["no backup", null, undefined],
+  ["an empty backup", {}, undefined],
+  ["a backup of 3 keys", { db0: 3 }, "dump-1"],
+])("reports a flush of 450 keys once after %s", async (_, backedUp, id) => {
+  const { observe } = await setUp({ db0: 450 }, [], { backedUp });
+  await observe({}, "flushall");
+  for (let i = 0; i < 3; i += 1) await observe({});
+  const incidents = await observe({});
+  expect(incidents).toMatchObject([{ amount: "450 keys in database 0", isFlush: true, intactAt: 2_000 }]);
+  expect(incidents[0]?.backup?.id).toBe(id);
+});
+
+it("names the backup that was running during the flush", async () => {
+  const { store, observe, setBackupRunning } = await setUp({ db0: 100 }, [], { backedUp: null });
+  await setBackupRunning(true);
+  await observe({}, "flushall");
+  expect(await observe({})).toEqual([]);
+  await store.write(KEY_COUNT_BASELINE_RECORD, { ...BASELINE, keys: { db0: 100 }, time: 3_000 });
+  await setBackupRunning(false);
+  for (let i = 0; i < 3; i += 1) await observe({});
+  expect(await observe({})).toMatchObject([{ backup: { id: "dump-1" } }]);
+});
+
+it.each([
+  ["a queue that drains at once", undefined, [], {}],
+  ["the flush of a cache database", "flushdb", [0], {}],
+  ["the flush of keys with a TTL", "flushdb", [], { ttlShare: 1 }],
+  ["a flush with the schedule turned off", "flushall", [], { schedule: null }],
+] as const)("without a backup, does not report %s", async (_, flush, cacheDatabases, options) => {
+  const { observe } = await setUp({ db0: 450 }, [...cacheDatabases], { backedUp: null, ...options });
+  await observe({}, flush);
+  for (let i = 0; i < 3; i += 1) expect(await observe({})).toEqual([]);
+});
+
+it("does not report `vedette flush-all` before the first backup, but a later flush", async () => {
+  const { store, observe } = await setUp({ db0: 450 }, [], { backedUp: null });
+  await observe({}, "flushall");
+  expect(await observe({}, undefined, { operation })).toEqual([]);
+  await store.write(KEY_COUNT_BASELINE_RECORD, { ...BASELINE, id: null, keys: {}, time: 7_000 });
+  expect(await observe({ db0: 100 })).toEqual([]);
+  await observe({}, "flushall");
+  expect(await observe({})).toMatchObject([{ amount: "100 keys in database 0" }]);
 });

@@ -1,9 +1,11 @@
+import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { queryNode, type Context } from "../../engine/context.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
-import { getKeyspaceInfo, parseInfo } from "../../redis/info.ts";
+import { getKeyspaceInfo, getLastingKeyCounts, parseInfo } from "../../redis/info.ts";
 import { parseFlushCounts } from "./flush-counts.ts";
+import { FlushWatcher } from "./flush-watcher.ts";
 import { recordMassDeletion, updateKeyBaseline } from "./key-baseline.ts";
 import {
   detectMassDeletion,
@@ -15,6 +17,12 @@ import {
   type KeyCountSample,
   type MassDeletion,
 } from "./mass-deletion-decision.ts";
+
+/** The flushes that a server process has executed since its start. */
+interface CountedFlushes {
+  runId: string | null;
+  flushes: FlushCounts;
+}
 
 /**
  * A supervisor task that records a mass deletion as an incident. New keys could hide it by the time of the next backup,
@@ -30,7 +38,8 @@ export class KeyCountDropMonitor implements SupervisorTask {
   private suspected: { deletion: MassDeletion; baselineTime: number; dropTime: number | undefined } | null =
     null;
   private samples: KeyCountSample[] = [];
-  private counted: { runId: string | null; flushes: FlushCounts } | null = null;
+  private counted: CountedFlushes | null = null;
+  private readonly flushWatcher: FlushWatcher;
 
   /**
    * @param pinBackups pins the backups of the open incidents in the store at that location
@@ -47,14 +56,27 @@ export class KeyCountDropMonitor implements SupervisorTask {
         "keyspace",
         "commandstats",
       ),
-  ) {}
+  ) {
+    this.flushWatcher = new FlushWatcher(ctx, pinBackups);
+  }
 
-  async run({ keyBaseline: baseline, operation, master, nodes }: Snapshot): Promise<void> {
+  async run(snapshot: Snapshot): Promise<void> {
+    const { keyBaseline: baseline, master, nodes } = snapshot;
     const status = nodes.find(({ node, state }) => node === master?.node && state === "up");
     if (baseline?.id == null) [this.samples, this.suspected] = [[], null];
-    if (baseline?.id == null || status === undefined) return;
+    if (status === undefined || (baseline?.id == null && this.ctx.topology.backup.schedule === null)) return;
     const now = await this.takeSample(status);
     if (now === null) return;
+    if (baseline?.id == null) this.counted = now.counted;
+    else await this.compareWithBackup(baseline, now, snapshot);
+    await this.flushWatcher.observe(now, snapshot, this.suspected !== null);
+  }
+
+  private async compareWithBackup(
+    baseline: KeyCountBaseline,
+    now: KeyCountSample & { node: NodeId; counted: CountedFlushes },
+    { operation }: Snapshot,
+  ): Promise<void> {
     const { cacheDatabases } = this.ctx.topology.backup;
     const dropped = detectWatchedDrop(baseline, now, cacheDatabases)?.databases ?? [];
     const { suspected } = this;
@@ -70,7 +92,7 @@ export class KeyCountDropMonitor implements SupervisorTask {
       const { deletion } = suspected;
       await recordMassDeletion(this.ctx, baseline, deletion, {
         time: now.time,
-        node: status.node,
+        node: now.node,
         by: "supervisor",
       });
       // The other counts stay, so that a deletion in another database is found afterward.
@@ -111,6 +133,7 @@ export class KeyCountDropMonitor implements SupervisorTask {
     const countNew = (kind: keyof FlushCounts) =>
       total[kind] - (total[kind] < before[kind] ? 0 : before[kind]);
     const flushes = { all: countNew("all"), database: countNew("database") };
-    return { time, keys: getKeyspaceInfo(info), flushes, counted: { runId, flushes: total } };
+    const [keys, lasting] = [getKeyspaceInfo(info), getLastingKeyCounts(info)];
+    return { time, node, runId, keys, lasting, flushes, counted: { runId, flushes: total } };
   }
 }

@@ -24,6 +24,8 @@ export interface MassDeletion extends KeyCountDrop {
   flush: keyof FlushCounts | null;
   /** When the supervisor last saw the keys (Unix ms), or null if it was not running. */
   intactAt: number | null;
+  /** Set if `expected` is the supervisor's count, because the last backup does not show the deletion. */
+  isSinceBackup?: true;
 }
 
 /** A deletion is sudden if it takes more than half of a database, and at least this many keys, within this time. */
@@ -108,6 +110,37 @@ export function detectMassDeletion(
   };
 }
 
+/**
+ * Returns a flush between two samples of one server process. It needs no backup, so it also finds the keys that were written
+ * since the last one. Without a counted flush, their deletion could be a queue that drains.
+ *
+ * @param lasting the previous sample's counts of the keys without a TTL
+ */
+export function detectFlush(
+  previous: Counts & { lasting: Record<string, number> },
+  { keys, flushes }: KeyCountSample,
+  cacheDatabases: readonly number[],
+): MassDeletion | null {
+  const halved = Object.keys(previous.keys).filter((db) => (keys[db] ?? 0) < (previous.keys[db] ?? 0) / 2);
+  const watched = halved.filter((db) => !cacheDatabases.includes(toNumber(db)));
+  const routineFlushes = halved.length - watched.length;
+  if (flushes === null || (flushes.all === 0 && flushes.database <= routineFlushes)) return null;
+  const databases = watched.filter(
+    (db) => (previous.lasting[db] ?? 0) - (keys[db] ?? 0) >= KEY_DROP_MIN_KEYS,
+  );
+  if (databases.length === 0) return null;
+  const sum = (counts: Record<string, number>): number =>
+    databases.reduce((total, db) => total + (counts[db] ?? 0), 0);
+  return {
+    expected: sum(previous.keys),
+    actual: sum(keys),
+    databases,
+    flush: flushes.all > 0 ? "all" : "database",
+    intactAt: previous.time,
+    isSinceBackup: true,
+  };
+}
+
 type Counts = Pick<KeyCountSample, "time" | "keys">;
 
 function hasFallenSuddenly(db: string, expected: number, samples: readonly Counts[], now: Counts): boolean {
@@ -142,12 +175,15 @@ export function toDeletionIncident(
   // A restore finds an unobserved flush in the archive. Its search must start after the earlier deletions.
   const searchStart = Math.max(backupTime, ...earlier.map((each) => each.time + 1_000));
   const intactAt = deletion.intactAt ?? (flush === null ? null : searchStart);
+  const counts = deletion.isSinceBackup
+    ? `from ${expected} to ${actual}`
+    : `to ${actual}, and the last backup had ${expected} that should still exist`;
   return {
     id: sameSecond === 0 ? firstId : `${firstId}-${sameSecond + 1}`,
     kind: "mass-deletion",
     time,
     node: null,
-    message: `most keys in ${names} were deleted: the count fell to ${actual}, and the last backup had ${expected} that should still exist`,
+    message: `most keys in ${names} were deleted: the count fell ${counts}`,
     amount: `${pluralize(expected - actual, "key")} in ${names}`,
     ...(id !== null && { backup: { id, location } }),
     ...(flush !== "all" && { databases: databases.map(toNumber) }),

@@ -6,6 +6,7 @@ import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
+import { withBackupLine } from "../../support/backup-yaml.ts";
 
 const formatBackupYaml = (keys: object) => `backup: ${JSON.stringify({ pointInTime: true, ...keys })}`;
 
@@ -27,7 +28,7 @@ async function createCluster(keys: object = {}) {
     archive,
     configure: (changed: object) => {
       const file = join(cluster.dir, "vedette.yaml");
-      writeFileSync(file, readFileSync(file, "utf8").replace(/^backup: .*/m, formatBackupYaml(changed)));
+      writeFileSync(file, withBackupLine(readFileSync(file, "utf8"), formatBackupYaml(changed)));
     },
     /** Sets the key `value`, and returns a time that includes this write and no later one. */
     write: async (value: string) => {

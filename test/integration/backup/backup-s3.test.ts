@@ -1,4 +1,4 @@
-import { appendFileSync, readdirSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
@@ -7,6 +7,7 @@ import { LiveCluster } from "../../support/live-cluster.ts";
 import { TEST_BUCKET, stubAwsCredentials } from "../../support/s3-fixtures.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
 import { startSwift, type SwiftServer } from "../../support/swift-server.ts";
+import { withBackupLine } from "../../support/backup-yaml.ts";
 
 beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
@@ -16,7 +17,8 @@ async function startClusterWithBucket(): Promise<{ swift: SwiftServer; cluster: 
   await swift.createBucket(TEST_BUCKET);
   const cluster = await LiveCluster.create();
   const s3 = `{ url: "s3://${TEST_BUCKET}/redis", endpoint: "${swift.endpoint}" }`;
-  appendFileSync(join(cluster.dir, "vedette.yaml"), `backup: { s3: ${s3} }\n`);
+  const file = join(cluster.dir, "vedette.yaml");
+  writeFileSync(file, withBackupLine(readFileSync(file, "utf8"), `backup: { s3: ${s3} }`));
   await cluster.up();
   return { swift, cluster };
 }

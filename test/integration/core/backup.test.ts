@@ -45,6 +45,7 @@ import {
   IMPORTED_BACKUP_ORIGINS_RECORD,
   KEY_COUNT_BASELINE_RECORD,
 } from "../../../src/state/state-records.ts";
+import { withBackupLine } from "../../support/backup-yaml.ts";
 
 const getCluster = useSharedCluster(() => LiveCluster.createAndStart(ONE_SENTINEL_YAML));
 let cluster: LiveCluster;
@@ -670,7 +671,7 @@ describe("backup commands", () => {
     expect((await run("backup", "list")).out).toMatch(new RegExp(`${name} .*dump-1 .*/srv/theirs on db-9`));
     const text = readFileSync(join(cluster.dir, "vedette.yaml"), "utf8");
     const keep = "backup: { keep: { hourly: 0, daily: 0, weekly: 0, monthly: 0 } }\n";
-    writeFileSync(join(cluster.dir, "vedette.yaml"), text + keep);
+    writeFileSync(join(cluster.dir, "vedette.yaml"), withBackupLine(text, keep));
     try {
       await run("backup", "prune", "--apply", "--yes");
       expect(await run("backup", "delete", "dump-1", "--yes")).toMatchObject({
@@ -776,7 +777,7 @@ describe("backup commands", () => {
     for (const extension of ["json", "rdb"]) rmSync(`${forgedPath}.${extension}`);
     const keep = "backup: { keep: { hourly: 1, daily: 0, weekly: 0, monthly: 0 } }\n";
     const text = readFileSync(join(cluster.dir, "vedette.yaml"), "utf8");
-    writeFileSync(join(cluster.dir, "vedette.yaml"), text + keep);
+    writeFileSync(join(cluster.dir, "vedette.yaml"), withBackupLine(text, keep));
     try {
       expect((await run("backup", "prune", "--apply", "--yes")).out).toContain(
         "pinned (key count later dropped to 0)",
@@ -800,7 +801,10 @@ describe("backup commands", () => {
     writeFileSync(file, `# mine\n${identity}\n`, { mode: 0o600 });
     const configFile = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(configFile, "utf8");
-    writeFileSync(configFile, `${text}backup: { recipients: [${await identityToRecipient(identity)}] }\n`);
+    writeFileSync(
+      configFile,
+      withBackupLine(text, `backup: { recipients: [${await identityToRecipient(identity)}] }`),
+    );
     try {
       const created = await run("backup", "--json");
       expect(created.code, created.err).toBe(0);

@@ -32,7 +32,7 @@ it("warns once when `up` removes a protection from a production cluster", async 
   const schedule = 'backup: { schedule: "0 2 * * *" }\n';
   const cluster = await startCluster(`${ONE_SENTINEL_YAML}production: true\n${schedule}`);
   const file = join(cluster.dir, "vedette.yaml");
-  writeFileSync(file, readFileSync(file, "utf8").replace(schedule, ""));
+  writeFileSync(file, readFileSync(file, "utf8").replace(schedule, "backup: { schedule: off }\n"));
   const listWarnings = async (flag: string) =>
     (await runVedetteInProcess(cluster.dir, "up", flag)).err.match(/warning: .*production.*/g) ?? [];
   for (const flag of ["--dry-run", "--yes"])

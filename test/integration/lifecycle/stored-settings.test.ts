@@ -72,7 +72,7 @@ it.each(["databases: 4", "appendfilename: other.aof"])(
 
 it("says where the earlier backups are after backup.dir has changed", async () => {
   await run(0, "backup");
-  editConfig(/^name: /, "backup: { dir: elsewhere }\nname: ");
+  editConfig(/^backup: \{/m, "backup: { dir: elsewhere,");
   const earlier = cluster.topology.backup.dir;
   expect(await run(0, "up", "--no-supervisor")).toContain(`--store ${earlier}`);
   expect(await run(0, "backup", "list", "--store", earlier)).toContain("verified");

@@ -9,6 +9,7 @@ import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
+import { withBackupLine } from "../../support/backup-yaml.ts";
 
 const NODES_YAML = `redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL_YAML}`;
 const SECURITY_YAML = `security:
@@ -146,7 +147,11 @@ it("saves the credentials only with encrypted backups, and reports a failure unt
   expect(findFile()).toBeUndefined();
 
   const recipient = await identityToRecipient(await generateIdentity());
-  writeFileSync(join(cluster.dir, "vedette.yaml"), `backup: { recipients: [${recipient}] }\n`, { flag: "a" });
+  const configFile = join(cluster.dir, "vedette.yaml");
+  writeFileSync(
+    configFile,
+    withBackupLine(readFileSync(configFile, "utf8"), `backup: { recipients: [${recipient}] }`),
+  );
   await run(cluster, "up");
   const file = join(
     dir,

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
 import { parseBackupManifest, type BackupManifest } from "../backup-manifest.ts";
 import type { BackupOwnershipFields } from "./backup-ownership.ts";
-import { evaluateRetention } from "./retention-policy.ts";
+import { evaluateDefaultRetention, evaluateRetention, listPrunableBackups } from "./retention-policy.ts";
 
 describe("retention", () => {
   const keep = { hourly: 2, daily: 2, weekly: 1, monthly: 2 };
@@ -197,4 +197,34 @@ describe("retention", () => {
       "monthly 2",
     ]);
   });
+});
+
+describe("retention under the default schedule", () => {
+  const keep = { hourly: 0, daily: 5, weekly: 0, monthly: 0 };
+  const owner = { now: Date.parse("2026-03-11"), isInHistory: () => true };
+  const createBackup = (day: number, change: Partial<BackupManifest> = {}) =>
+    createManifestFixture(String(day), {
+      time: `2026-02-0${day}T12:00:00.000Z`,
+      bytes: 100,
+      isScheduled: true,
+      ...change,
+    });
+  const backups = [
+    createBackup(1, { isScheduled: false }),
+    createBackup(2, { fall: { time: "2026-02-03T00:00:00.000Z", keys: 0 } }),
+    ...[3, 4, 5, 6, 7, 8].map((day) => createBackup(day)),
+  ];
+
+  it.each([
+    [null, ["3"]],
+    [1_300, ["3"]],
+    [500, ["5", "4", "3"]],
+    [-5_000, ["7", "6", "5", "4", "3"]],
+  ])(
+    "with %j spare bytes, prunes %j, but never a manual, a pinned or the newest backup",
+    (spareBytes, ids) => {
+      const decisions = evaluateDefaultRetention(backups, keep, owner, spareBytes);
+      expect(listPrunableBackups(decisions).map(({ id }) => id)).toEqual(ids);
+    },
+  );
 });

@@ -79,6 +79,33 @@ export function evaluateRetention(
   });
 }
 
+/** The share of a disk's room that the backups of the default schedule may take. */
+const DEFAULT_BACKUPS_DISK_SHARE = 0.25;
+
+/**
+ * Like `evaluateRetention`, for the supervisor's pruning under the default schedule, which the user has not asked for.
+ * It keeps every manual backup. It keeps the scheduled ones for their periods only while they fit into
+ * `DEFAULT_BACKUPS_DISK_SHARE` of the room that the disk would have without them.
+ *
+ * @param spareBytes the store's free space beyond the reserve of the nodes, which can be negative; null without a limit
+ */
+export function evaluateDefaultRetention(
+  backups: readonly BackupManifest[],
+  keep: BackupRetention,
+  owner: Pick<BackupOwnerIdentity, "now" | "isInHistory">,
+  spareBytes: number | null,
+): BackupKeepReasons[] {
+  const scheduledBytes = backups.reduce((sum, { isScheduled, bytes }) => sum + (isScheduled ? bytes : 0), 0);
+  let remainingBytes = ((spareBytes ?? Infinity) + scheduledBytes) * DEFAULT_BACKUPS_DISK_SHARE;
+  const essential = evaluateRetention(backups, { hourly: 0, daily: 0, weekly: 0, monthly: 0 }, owner);
+  return evaluateRetention(backups, keep, owner).map((decision, index) => {
+    const { backup, keepReasons } = decision;
+    if (!backup.isScheduled) return keepReasons.length > 0 ? decision : { backup, keepReasons: ["manual"] };
+    if (keepReasons.length > 0) remainingBytes -= backup.bytes;
+    return remainingBytes >= 0 ? decision : (essential[index] ?? decision);
+  });
+}
+
 function listManualKeepReasons({ isScheduled, time }: BackupManifest, now: number): string[] {
   const until = Date.parse(time) + MANUAL_BACKUP_KEEP_MS;
   return isScheduled || now >= until ? [] : [`manual (until ${formatUtcTime(until)})`];

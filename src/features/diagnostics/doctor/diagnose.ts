@@ -121,7 +121,10 @@ function isConsequenceOf({ code, evidence }: Diagnosis, baseFindings: readonly D
   const hasCode = (expectedCode: string) => baseFindings.some((each) => each.code === expectedCode);
   if (code === "ACL_DENIALS")
     return hasCode("REPLICA_LINK_DOWN") && REPLICATION_USERS.has(String(evidence["users"]));
-  return (code === "BACKUP_OLD" || code === "BACKUP_UNVERIFIED") && hasCode("BACKUP_FAILED");
+  return (
+    (code === "BACKUP_OLD" || code === "BACKUP_UNVERIFIED") &&
+    baseFindings.some((each) => each.code === "BACKUP_FAILED" && each.severity !== "info")
+  );
 }
 
 /** The users that replicas authenticate as, with and without ACL users. */
