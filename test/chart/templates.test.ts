@@ -202,7 +202,7 @@ describe("Helm chart", () => {
     const render = (on: unknown, off: unknown) =>
       renderTemplates({
         auth: { existingSecret: "passwords" },
-        config: { failover: { onCrash: off } },
+        config: { failover: { onCrash: off }, backup: { schedule: off } },
         metrics: { enabled: true, alerts: { RedisLowHitRate: off, RedisMemoryHigh: on } },
       });
     const [unquoted, quoted] = await Promise.all([render(true, false), render("on", "off")]);

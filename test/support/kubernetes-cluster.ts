@@ -39,6 +39,7 @@ export function getTestChartValues(): object {
     vedette: { image: splitImage(getVedetteImage()) },
     ...(SERVER_IMAGE !== undefined && { image: splitImage(SERVER_IMAGE) }),
     replica: { persistence: { size: "1Gi" } },
+    config: { backup: { schedule: "off" } },
   };
 }
 

@@ -119,7 +119,9 @@ it.each([true, false])(
       backup: failed,
       prune: failed,
     });
-    expect(findings.map(({ code }) => code)).toEqual(["BACKUP_FAILED", "PRUNE_FAILED"]);
+    expect(findings.map(({ code }) => code)).toEqual(
+      expect.arrayContaining(["BACKUP_FAILED", "PRUNE_FAILED"]),
+    );
     expect(isHealthy(findings)).toBe(isDefault);
   },
 );

@@ -25,15 +25,15 @@ export class FlushWatcher {
     private readonly pinBackups: (location: string) => Promise<void>,
   ) {}
 
-  /** @param isReported true if the comparison with the last backup reports a deletion in this sample */
-  async observe(sample: MasterSample, { operation }: Snapshot, isReported: boolean): Promise<void> {
+  /** @param shown the databases in which the comparison with the last backup shows a deletion */
+  async observe(sample: MasterSample, { operation }: Snapshot, shown: readonly string[]): Promise<void> {
     const { schedule, cacheDatabases } = this.ctx.topology.backup;
     const { previous } = this;
     this.previous = sample;
     // The file declares a cache, or has turned the protection off.
     if (schedule === null) return;
-    const isComparable = !isReported && previous?.runId === sample.runId;
-    const deletion = isComparable ? detectFlush(previous, sample, cacheDatabases) : null;
+    const flush = previous?.runId === sample.runId ? detectFlush(previous, sample, cacheDatabases) : null;
+    const deletion = flush?.databases.some((db) => shown.includes(db)) ? null : flush;
     try {
       if (operation === null) await this.recordPending();
     } finally {

@@ -67,9 +67,12 @@ export class KeyCountDropMonitor implements SupervisorTask {
     if (status === undefined || (baseline?.id == null && this.ctx.topology.backup.schedule === null)) return;
     const now = await this.takeSample(status);
     if (now === null) return;
+    const { cacheDatabases } = this.ctx.topology.backup;
+    const shown =
+      baseline?.id == null ? null : detectMassDeletion(baseline, this.samples, now, cacheDatabases);
     if (baseline?.id == null) this.counted = now.counted;
     else await this.compareWithBackup(baseline, now, snapshot);
-    await this.flushWatcher.observe(now, snapshot, this.suspected !== null);
+    await this.flushWatcher.observe(now, snapshot, shown?.databases ?? []);
   }
 
   private async compareWithBackup(
