@@ -9,6 +9,7 @@ import {
 import { getDirectiveValue } from "./topology.ts";
 
 const HOSTS = "hosts: [10.0.0.1, 10.0.0.2, 10.0.0.3]";
+const PASSWORD_LINES = ["auth: password (under security)", "auth: acl (under security)"];
 const parse = (text: string) => parseTestTopology(text).topology;
 
 function listOfferedLines(text: string, version = 1): string[] {
@@ -66,7 +67,7 @@ it.each([
   ],
   ["security: { tls: on }\nprofile: cache", ["auth: off (under security)", "auth: acl (under security)"]],
   ["security: off\nprofile: cache", []],
-  ["security: { passwordFile: p }\nprofile: store\ndurability: fenced", []],
+  ["security: { passwordFile: p }\nprofile: store\ndurability: fenced", PASSWORD_LINES],
 ])("asks a cluster of the previous defaults only about what %j leaves open", (text, lines) => {
   expect(listOfferedLines(text)).toEqual(lines);
   expect(listOfferedLines(text, DEFAULTS_VERSION)).toEqual([]);
@@ -81,9 +82,24 @@ it.each([
     "volatile-ttl",
     "confirmed",
   ],
+  ["", 2, "noeviction", "fenced"],
   ["", DEFAULTS_VERSION, "noeviction", "fenced"],
 ])("reads the deployed file %j of defaults %d as %s and %s", (text, version, policy, durability) => {
   const topology = parseWithDeployedDefaults(text, version, parse);
   expect(getDirectiveValue(topology.redis.nodes[0], "maxmemory-policy")).toBe(policy);
   expect(getEffectiveDurability(topology)).toBe(durability);
 });
+
+it.each(["passwordFile: p", "passwordEnv: P", "passwordCommand: cat p"])(
+  "keeps ACL users with %s, and asks a cluster that had a shared password",
+  (source) => {
+    expect(parse(`security: { ${source} }`).security.auth).toBe("acl");
+    expect(listOfferedLines(`security: { ${source} }`, 2)).toEqual(PASSWORD_LINES);
+    expect(listOfferedLines(`security: { ${source}, auth: password }`, 2)).toEqual([]);
+  },
+);
+
+it.each(["", "runtime: kubernetes", HOSTS, `${HOSTS}\nsecurity: { passwordFile: p }`])(
+  "asks a cluster of the defaults 2 nothing about %j, although it gains backups",
+  (text) => expect(listOfferedLines(text, 2)).toEqual([]),
+);

@@ -4,15 +4,19 @@ import type { Topology } from "./topology.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
 import { addMissingConfigKeys } from "./edit-config.ts";
 import { RUNTIME_TRAITS } from "./runtime-traits.ts";
+import { hasOwnPassword } from "./settings/security-settings.ts";
 
 /**
  * The generation of the defaults, which each deployment records. A cluster without that record was deployed when a file
- * without settings meant an open cache. chart/templates/configmap.yaml has the same number.
+ * without settings meant an open cache. Up to 2, a password source meant one shared password.
+ * chart/templates/configmap.yaml has the same number.
  */
-export const DEFAULTS_VERSION = 2;
+export const DEFAULTS_VERSION = 3;
 
 /** A default that would change how an existing cluster behaves. */
 interface ChangedDefault {
+  /** The first `DEFAULTS_VERSION` that has the new default. */
+  since: number;
   effect: string;
   /** The line that keeps the previous behavior. */
   keep: string;
@@ -64,7 +68,8 @@ export function parseWithDeployedDefaults(
   parse: (text: string) => Topology,
 ): Topology {
   const topology = parse(text);
-  if (deployedVersion >= DEFAULTS_VERSION) return topology;
+  // Only hosts and Kubernetes deploy a file, and version 3 changed no setting of theirs.
+  if (deployedVersion >= 2) return topology;
   const policy = hasDirective(topology, "maxmemory-policy", "default") ? "allkeys-lru" : undefined;
   const values = { durability: "async", "redis.config.maxmemory-policy": policy };
   return tryOrNull(() => parse(addMissingConfigKeys(text, values))) ?? topology;
@@ -80,12 +85,22 @@ function listChangedDefaults(topology: Topology, deployedVersion: number): Chang
   if (deployedVersion >= DEFAULTS_VERSION) return [];
   const { security, usesDefault } = topology;
   const changes: (ChangedDefault | false)[] = [
-    usesDefault.auth && {
-      effect: "clients would need a password, after a restart of all nodes",
-      keep: security.tls === null ? "security: off" : "auth: off (under security)",
-      accept: security.tls === null ? "security: { auth: acl }" : "auth: acl (under security)",
-    },
+    usesDefault.auth &&
+      hasOwnPassword(security) && {
+        since: 3,
+        effect: "your password would belong to the restricted ACL user app, after a restart of all nodes",
+        keep: "auth: password (under security)",
+        accept: "auth: acl (under security)",
+      },
+    usesDefault.auth &&
+      !hasOwnPassword(security) && {
+        since: 2,
+        effect: "clients would need a password, after a restart of all nodes",
+        keep: security.tls === null ? "security: off" : "auth: off (under security)",
+        accept: security.tls === null ? "security: { auth: acl }" : "auth: acl (under security)",
+      },
     hasDirective(topology, "maxmemory-policy", "default") && {
+      since: 2,
       effect: "a full cluster would reject writes instead of evicting keys",
       keep: "profile: cache",
       // `profile: store` would also reject writes without a replica, even with `durability: async`.
@@ -93,16 +108,18 @@ function listChangedDefaults(topology: Topology, deployedVersion: number): Chang
     },
     usesDefault.durability &&
       hasDirective(topology, "min-replicas-", "durability") && {
+        since: 2,
         effect: "a master would reject writes within 4 s of losing its last replica",
         keep: "durability: async",
         accept: "durability: fenced",
       },
     RUNTIME_TRAITS[topology.runtime].hasAddressPerNode &&
       topology.kubernetes.values["podAntiAffinity"] === undefined && {
+        since: 2,
         effect: "pods that share a Kubernetes node would move apart, or stay pending if their volumes cannot",
         keep: "podAntiAffinity: soft (under kubernetes.values)",
         accept: "podAntiAffinity: spread (under kubernetes.values)",
       },
   ];
-  return changes.filter((change) => change !== false);
+  return changes.filter((change) => change !== false).filter(({ since }) => since > deployedVersion);
 }

@@ -247,7 +247,7 @@ describe("container addresses", () => {
       const dir = mkdtempSync(join(tmpdir(), "vedette-lan-"));
       writeFileSync(join(dir, "secret"), "a-password", { mode: 0o600 });
       const cluster = await startDockerCluster(
-        `bind: [127.0.0.1, ${lanAddress}]\nsecurity: { passwordFile: ${dir}/secret }\n${SMALL_CLUSTER_YAML}`,
+        `bind: [127.0.0.1, ${lanAddress}]\nsecurity: { auth: password, passwordFile: ${dir}/secret }\n${SMALL_CLUSTER_YAML}`,
       );
       try {
         const snapshot = await cluster.waitForConvergence();

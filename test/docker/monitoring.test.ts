@@ -28,7 +28,7 @@ describe("monitoring and proxy in Docker", () => {
     cluster = await startDockerCluster(
       `${SMALL_CLUSTER_YAML}monitoring: { ${settings} }
 proxy: { writePort: ${port + 10}, readPort: ${port + 11} }
-security: { passwordFile: ${passwordFile}, tls: on }
+security: { auth: password, passwordFile: ${passwordFile}, tls: on }
 `,
     );
   });

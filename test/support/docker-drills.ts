@@ -36,7 +36,9 @@ export function defineDockerDrillTests(ids: readonly DrillScenarioId[]): void {
       const file = join(secretsDir, "password");
       writeFileSync(file, "a-user-supplied-password", { mode: 0o600 });
       await importRedisImage(dockerEnv.engine(), ENGINE_IMAGES.valkey, "valkey");
-      return startDockerCluster(`engine: valkey\nsecurity: { passwordFile: "${file}" }\n${DRILL_YAML}`);
+      return startDockerCluster(
+        `engine: valkey\nsecurity: { auth: password, passwordFile: "${file}" }\n${DRILL_YAML}`,
+      );
     });
     let cluster: LiveCluster;
 

@@ -10,6 +10,7 @@ import { RUNTIME_TRAITS } from "../runtime-traits.ts";
 import { parseBindEntry, isIpAddress, isLoopback, isWildcardAddress } from "../names-and-addresses.ts";
 import { isInSubnet } from "../docker-subnet.ts";
 import { getNodeSettingKey, type ValidationRuleContext } from "./validation-rule.ts";
+import { hasOwnPassword } from "../settings/security-settings.ts";
 
 /** Reports an error if consecutive port numbering gives a node a port above 65535. */
 
@@ -124,6 +125,8 @@ export function checkDefaultSecurityOnLoopback(
   { problems, oncePerKey, getSourceKey }: ValidationRuleContext,
 ): void {
   const { usesDefault, security, proxy } = topology;
+  // A file with a password source has chosen its security, and gets only the warning about clear text.
+  if (hasOwnPassword(security)) return;
   if (!usesDefault.auth || security.tls !== null || problems.positions.keys.has("security.tls")) return;
   const binds = [
     ...listAllNodes(topology).map(

@@ -91,10 +91,10 @@ const applicationSection = defineSection(
 const KEYS = {
   auth: defineNullableKey(
     () => enumSchema(AUTH_MODES),
-    "How clients, replicas and Sentinels authenticate; default: acl, or password if you set a password source",
+    "How clients, replicas and Sentinels authenticate; default: acl",
   ),
   passwordFile: defineFileKey(
-    "A file with the shared password, or the application's password with auth: acl; default: generated",
+    "A file with the application's password, or the shared password with auth: password; default: generated",
   ),
   ...PASSWORD_SOURCE_KEYS,
   application: optionalSection(applicationSection),
@@ -132,10 +132,7 @@ export const SECURITY_SECTION: ConfigKey<SecuritySettings> = {
   toRows: listSecurityRows,
 };
 
-/**
- * Resolves the `security` section. Setting a password source selects one shared password, and authentication
- * without a source generates the passwords.
- */
+/** Resolves the `security` section. Authentication without a password source generates the passwords. */
 function readSecurity(raw: unknown, _path: string, values: ConfigValueResolver): SecuritySettings {
   const { problems } = values;
   const shorthand = raw === "on" || raw === "off" ? SHORTHANDS[raw] : null;
@@ -150,10 +147,10 @@ function readSecurity(raw: unknown, _path: string, values: ConfigValueResolver):
     });
   if (first !== undefined && settings.auth === "off")
     problems.error("security.auth", `is off, but security.${first} sets a password`, {
-      hint: `remove ${first}, or set auth: password`,
+      hint: `remove ${first}, or set auth: acl`,
     });
-  const defaultAuth = shorthand?.auth ?? (first === undefined ? "acl" : "password");
-  const auth = settings.auth ?? values.resolve<AuthMode>("security.auth", undefined, defaultAuth, origin);
+  const auth =
+    settings.auth ?? values.resolve<AuthMode>("security.auth", undefined, shorthand?.auth ?? "acl", origin);
   const tls =
     settings.tls ?? values.resolve<"on" | "off">("security.tls", undefined, shorthand?.tls ?? "off", origin);
   if (settings.application !== null && auth !== "acl")

@@ -100,6 +100,11 @@ export function getSecretFilePath(source: SecretSource | null): string | null {
   return source?.from === "file" || source?.from === "generated" ? source.path : null;
 }
 
+/** Returns true if the file names a password source, instead of leaving all passwords to Vedette. */
+export function hasOwnPassword({ password }: SecuritySettings): boolean {
+  return password !== null && password.from !== "generated";
+}
+
 /** Lists the users that have a password of their own, each with the name of its file in `secrets/` and its key in a Secret. */
 export function listPasswordNames({
   auth,

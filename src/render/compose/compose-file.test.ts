@@ -67,7 +67,8 @@ describe("default Compose file", () => {
     const text = readFileSync("docker-compose.yml", "utf8");
     const statement = "# It is a 256mb cache that evicts keys (allkeys-lru), without a password.\n";
     expect(text).toContain(statement);
-    expect([text, text.replace(statement, ""), ""].map(getComposeDefaultsVersion)).toEqual([2, 1, 2]);
+    const earlier = [text.replace(statement, ""), text.replace("without a password", "with a password")];
+    expect([...earlier, text, ""].map(getComposeDefaultsVersion)).toEqual([1, 2, 3, 3]);
   });
 
   it("matches the committed docker-compose.yml and the files that it mounts", async () => {

@@ -231,12 +231,17 @@ function describeDataAndAccess({ redis, security }: Topology): string {
   const [node] = redis.nodes;
   const [size, policy] = ["maxmemory", "maxmemory-policy"].map((name) => getDirectiveValue(node, name));
   const kind = policy === "noeviction" ? "store that evicts no key" : `cache that evicts keys (${policy})`;
-  return `It is a ${size} ${kind}, ${security.auth === "off" ? "without" : "with"} a password.`;
+  const access = { off: "without a password", password: "with a shared password", acl: "with ACL users" };
+  return `It is a ${size} ${kind}, ${access[security.auth]}.`;
 }
 
-/** Returns the `DEFAULTS_VERSION` of a generated Compose file. Before version 2, it lacked the line of `describeDataAndAccess`. */
+/**
+ * Returns the `DEFAULTS_VERSION` of a generated Compose file. Version 1 lacked the line of `describeDataAndAccess`, and in
+ * version 2 that line did not name the kind of password.
+ */
 export function getComposeDefaultsVersion(text: string): number {
-  return /^# Runs the Redis cluster .*\n# This file /.test(text) ? 1 : DEFAULTS_VERSION;
+  if (/^# Runs the Redis cluster .*\n# This file /.test(text)) return 1;
+  return /^# It is a .*, with a password\.$/m.test(text) ? 2 : DEFAULTS_VERSION;
 }
 
 function addComments(doc: Document, topology: Topology): void {

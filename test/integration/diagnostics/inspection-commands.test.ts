@@ -58,9 +58,12 @@ const secretsDir = mkdtempSync(join(tmpdir(), "vedette-secret-"));
 const getSharedCluster = useSharedCluster(() => {
   const file = join(secretsDir, "secret");
   writeFileSync(file, `${PASSWORD}\n`, { mode: 0o600 });
-  return LiveCluster.createAndStart(`${THREE_REPLICAS_YAML}security: { passwordFile: ${file} }\n`, {
-    supervisor: true,
-  });
+  return LiveCluster.createAndStart(
+    `${THREE_REPLICAS_YAML}security: { auth: password, passwordFile: ${file} }\n`,
+    {
+      supervisor: true,
+    },
+  );
 });
 beforeEach(() => {
   cluster = getSharedCluster();

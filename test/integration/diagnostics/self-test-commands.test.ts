@@ -27,7 +27,7 @@ const shared = useSharedCluster(() => {
   const file = join(secretsDir, "password");
   writeFileSync(file, PASSWORD, { mode: 0o600 });
   const yaml = [
-    `security: { passwordFile: "${file}" }`,
+    `security: { auth: password, passwordFile: "${file}" }`,
     "redis: { port: BASE, config: { maxmemory: 256mb } }",
     "sentinel: { port: SENTINELS, downAfter: 2s, failoverTimeout: 2s, periods: { info: 500ms, publish: 300ms } }",
   ];

@@ -242,7 +242,7 @@ describe("support bundle of an unreachable cluster", () => {
       join(dir, "vedette.yaml"),
       `redis: { port: ${base} }
 sentinel: { port: ${base + 5} }
-security: { passwordEnv: VEDETTE_TEST_NEVER_SET }
+security: { auth: password, passwordEnv: VEDETTE_TEST_NEVER_SET }
 monitoring: { alertmanager: { webhook: "${WEBHOOK}" } }
 `,
     );

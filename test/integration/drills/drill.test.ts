@@ -30,7 +30,7 @@ const getCluster = useSharedCluster(() => {
   const file = join(secrets, "password");
   writeFileSync(file, "a-password-of-its-own", { mode: 0o600 });
   const yaml = [
-    `security: { passwordFile: "${file}" }`,
+    `security: { auth: password, passwordFile: "${file}" }`,
     "redis: { port: BASE, replicas: 2 }",
     // Long enough that a master frozen for 75% of `downAfter` is not marked as down on a busy host.
     "sentinel: { port: SENTINELS, downAfter: 2500ms, failoverTimeout: 4s, periods: { info: 500ms, publish: 300ms } }",

@@ -64,8 +64,8 @@ describe("valid configuration", () => {
     "",
     "security: { auth: acl }\n",
     "profile: cache\nsize: small\nfailover: { detection: fast }\n",
-    "security: { passwordFile: password }\n",
-    "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/whole.acl } }\n",
+    "security: { auth: password, passwordFile: password }\n",
+    "security: { auth: password, passwordFile: password }\nredis: { config: { aclfile: DIR/whole.acl } }\n",
     `redis: { config: { include: "'DIR/a user.conf'", rename-command: ['SHUTDOWN ""', 'KEYS ""'] } }\n`,
     "redis: { config: { include: harmless.conf, user: app on nopass ~* +@read, rename-command: 'DEBUG \"\"' } }\n",
     'redis: { config: { appendonly: no, save: "", replica-serve-stale-data: no } }\n',
@@ -120,11 +120,11 @@ describe("configuration that would fail at runtime", () => {
           ]),
     ],
     [
-      "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/app.acl } }",
+      "security: { auth: password, passwordFile: password }\nredis: { config: { aclfile: DIR/app.acl } }",
       "redis.config.aclfile: the server accepts clients without a password*user default on >PASSWORD",
     ],
     [
-      "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/weak.acl } }",
+      "security: { auth: password, passwordFile: password }\nredis: { config: { aclfile: DIR/weak.acl } }",
       "redis.config.aclfile: Vedette, replicas or Sentinels cannot run a required command: NOPERM",
     ],
     // Similar cases.
@@ -137,7 +137,7 @@ describe("configuration that would fail at runtime", () => {
       "security.application: the server fails to start: *'-@dangeros'*Unknown command",
     ],
     [
-      "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/alone.acl } }",
+      "security: { auth: password, passwordFile: password }\nredis: { config: { aclfile: DIR/alone.acl } }",
       "redis.config.aclfile: Vedette, replicas or Sentinels cannot run a required command: *no permissions to run the 'psync' command",
     ],
     [
@@ -150,7 +150,7 @@ describe("configuration that would fail at runtime", () => {
       "redis.config.rename-command: these features will not work: vedette backup (BGSAVE), value comparison in vedette backup (EVAL), vedette restore --overwrite (EVAL), vedette restore --undo (EVAL), vedette flush-all (FLUSHALL), vedette lost-writes (EVAL) (found",
     ],
     [
-      "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/no-scripts.acl } }",
+      "security: { auth: password, passwordFile: password }\nredis: { config: { aclfile: DIR/no-scripts.acl } }",
       "redis.config.aclfile: these features will not work: value comparison in vedette backup (EVAL)",
     ],
     [

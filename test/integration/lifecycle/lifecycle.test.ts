@@ -399,7 +399,7 @@ describe("nodes with individual settings", () => {
     writeFileSync(secret, "s3cret\n", { mode: 0o600 });
     const hidden = "nodes: { redis-slave-2: { config: { replica-announced: no } } }";
     cluster = await LiveCluster.createAndStart(
-      `redis: { port: BASE, replicas: 2, ${hidden} }\nsecurity: { passwordFile: ${secret} }\n`,
+      `redis: { port: BASE, replicas: 2, ${hidden} }\nsecurity: { auth: password, passwordFile: ${secret} }\n`,
     );
     const status = await runVedetteInProcess(cluster.dir, "status");
     expect(status.out).toMatch(/^redis-slave-2 +replica, hidden /m);
@@ -445,7 +445,7 @@ describe("password authentication", () => {
     const secret = `s3cret-#${Math.random()}`;
     const secretFile = join(mkdtempSync(join(tmpdir(), "vedette-secret-")), "secret");
     writeFileSync(secretFile, `${secret}\n`, { mode: 0o600 });
-    cluster = await LiveCluster.create(`security: { passwordFile: ${secretFile} }`);
+    cluster = await LiveCluster.create(`security: { auth: password, passwordFile: ${secretFile} }`);
     const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code, up.err).toBe(0);
     for (const node of [...cluster.topology.redis.nodes, ...cluster.topology.sentinel.nodes]) {

@@ -267,7 +267,7 @@ it("rotates a password in passwordFile, but refuses to rotate one from passwordC
   try {
     writeFileSync(join(dir, "own"), "first-password\n", { mode: 0o600 });
     writeFileSync(join(dir, "new"), "second-password\n", { mode: 0o600 });
-    await startSecuredCluster(`{ passwordFile: ${dir}/own }`);
+    await startSecuredCluster(`{ auth: password, passwordFile: ${dir}/own }`);
     expect(run("rotate", "password", "--from-file", join(dir, "new")).code).toBe(0);
     const result = run("rotate", "--commit", "--force");
     expect(result.code, result.err).toBe(0);

@@ -182,3 +182,37 @@ it.runIf(IS_ROOT)("refuses a server that the servers' user cannot run, before it
   );
   expect(project.ping()).toBe("");
 });
+
+it("restricts a password from a file to the application, and changes a cluster that shared it only when asked", async () => {
+  const source = "passwordFile: app-password";
+  const project = await createProject(`security: { ${source}, auth: password }\n`);
+  onTestFinished(project.remove);
+  const password = "a-password-of-the-application";
+  writeFileSync(join(project.dir, "app-password"), password, { mode: 0o600 });
+  project.succeed("up");
+  const { redis, stateDir } = LiveCluster.open(project.dir).topology;
+  const [{ port }] = redis.nodes;
+  const call = (user: string, ...command: string[]) =>
+    spawnSync("redis-cli", ["-p", String(port), "--user", user, ...command], {
+      encoding: "utf8",
+      env: { ...process.env, REDISCLI_AUTH: password },
+    }).stdout.trim();
+
+  // The previous release started the same cluster without the line `auth: password`.
+  const marker = join(stateDir, "cluster.json");
+  writeFileSync(marker, JSON.stringify({ ...JSON.parse(readFileSync(marker, "utf8")), defaults: 2 }));
+  project.write(`security: { ${source} }\n`);
+  expect(project.run("up")).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("auth: password (under security)"),
+  });
+  expect(call("default", "SET", "order:1", "1")).toBe("OK");
+
+  project.write(`security: { ${source}, auth: acl }\n`);
+  project.succeed("restart", "--all-at-once", "--yes");
+  project.write(`security: { ${source} }\n`);
+  project.succeed("up");
+  expect(call("app", "GET", "order:1")).toBe("1");
+  expect(call("app", "FLUSHALL")).toContain("NOPERM");
+  expect(call("app", "CONFIG", "GET", "masterauth")).toContain("NOPERM");
+}, 120_000);

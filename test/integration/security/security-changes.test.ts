@@ -15,8 +15,11 @@ import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
 
 describe("changing the security settings of a running cluster", () => {
   it("refuses an edited password file in up and restart, and applies it with restart --all-at-once", async () => {
-    const cluster = await LiveCluster.create("security: { passwordFile: secret }", 10, "local", (dir) =>
-      writeFileSync(join(dir, "secret"), "first\n", { mode: 0o600 }),
+    const cluster = await LiveCluster.create(
+      "security: { auth: password, passwordFile: secret }",
+      10,
+      "local",
+      (dir) => writeFileSync(join(dir, "secret"), "first\n", { mode: 0o600 }),
     );
     const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
     try {
