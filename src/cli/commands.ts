@@ -326,8 +326,8 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
       ["--hosts <destinations>", "with --production on hosts: the SSH destinations, separated by commas"],
       ["--webhook-file <file>", "with --production on hosts: a file with the URL that receives alerts"],
       ["--image <image>", "with --production on Kubernetes: the Vedette image"],
-      ["--store <location>", "with --production, optional: a bucket at another site, as s3://bucket/folder"],
-      ["--recipient <key>", "with --production, optional: the age public key that encrypts backups"],
+      ["--store <location>", "with --production: a bucket at another site, as s3://bucket/folder, or none"],
+      ["--recipient <key>", "with --production: the age public key that encrypts backups, or none"],
       [
         "--heartbeat-file <file>",
         "with --production on hosts, optional: a file with the URL of a dead man's switch",

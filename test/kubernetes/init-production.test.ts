@@ -24,6 +24,8 @@ it("lacks only a bucket for the checklist after the commands that `init --produc
     "--image",
     getVedetteImage(),
     ...flags,
+    "--store=none",
+    "--recipient=none",
   );
   const { next } = JSON.parse(init.out) as { next: { action: string }[] };
   expect(next.map(({ action }) => action.replace("vedette ", ""))).toEqual([

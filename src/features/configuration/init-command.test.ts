@@ -11,7 +11,14 @@ import type { CliOptions } from "../../terminal/options.ts";
 import { runInitCommand } from "./init-command.ts";
 
 const SECRET = "https://alerts.example.com/s3cret";
-const COMMON = { production: true, name: "shop", size: "small", runbooks: "https://wiki.example.com/redis" };
+const COMMON = {
+  production: true,
+  name: "shop",
+  size: "small",
+  runbooks: "https://wiki.example.com/redis",
+  store: "none",
+  recipient: "none",
+};
 const PRIVATE_KEY = await generateIdentity();
 const PUBLIC_KEY = await identityToRecipient(PRIVATE_KEY);
 const KUBERNETES = { ...COMMON, image: "registry.example/vedette:0.1.0" };
@@ -83,7 +90,13 @@ it("writes the store, the public key and the heartbeat's file, and tests the res
   expect(listTopologyProblems(text.replaceAll(/^( *)# ([a-z]\w*: .*)$/gm, "$1$2"))).toEqual([]);
 });
 
-it("names the risk of an omitted store, key and heartbeat", async () => {
+it.each(["store", "recipient"])("refuses to omit --%s, and offers none", async (option) => {
+  const message = await getRefusal({ ...getHostsOptions(), [option]: undefined });
+  expect(listFlags(message)).toEqual([`--${option}`]);
+  expect(message).toContain("or none");
+});
+
+it("names the risk of no store, no key and an omitted heartbeat", async () => {
   expect(await init(getHostsOptions())).toMatch(/backup\.s3.*backup\.recipients.*heartbeatFile/s);
 });
 
@@ -134,7 +147,11 @@ it.each([
   [{ runtime: "hosts", name: "shop" }, ["--hosts", "--size", "--webhook-file", "--runbooks"]],
   [{ image: KUBERNETES.image }, ["--name", "--size", "--runbooks"]],
 ])("lists the missing flags without a terminal, given %j", async (options, flags) => {
-  expect(listFlags(await getRefusal({ production: true, ...options }))).toEqual(flags);
+  expect(listFlags(await getRefusal({ production: true, ...options }))).toEqual([
+    ...flags,
+    "--store",
+    "--recipient",
+  ]);
 });
 
 it("reports all invalid, conflicting and missing flags at once", async () => {
@@ -146,7 +163,7 @@ it("reports all invalid, conflicting and missing flags at once", async () => {
     runbooks: "http://localhost/r",
   };
   expect(listFlags(await getRefusal({ production: true, ...conflicts, ...invalid }))).toEqual(
-    "--runtime --force --security --profile --image --name --hosts --webhook-file --runbooks --size".split(
+    "--runtime --force --security --profile --image --name --hosts --webhook-file --runbooks --size --store --recipient".split(
       " ",
     ),
   );

@@ -34,6 +34,8 @@ export interface ProductionInput {
   example: string;
   /** True if the file is valid without the value. The production checklist then names the risk. */
   isOptional?: true;
+  /** What the answer `none` gives up. Absent if `none` is an ordinary value. */
+  withNone?: string;
   /** True if the prompt must not show the input, because the user may paste a secret by mistake. */
   isMasked?: true;
   /** The only runtime that needs the value, if the other one does not. */
@@ -93,7 +95,7 @@ export const PRODUCTION_INPUTS: readonly ProductionInput[] = [
     key: "backup.s3.url",
     description: "An S3 bucket at another site, so that the backups survive the loss of the cluster",
     example: "s3://my-backups/redis",
-    isOptional: true,
+    withNone: "to lose the backups with the cluster",
   },
   {
     option: "recipient",
@@ -101,7 +103,7 @@ export const PRODUCTION_INPUTS: readonly ProductionInput[] = [
     key: "backup.recipients",
     description: "The public key that encrypts the backups, which `age-keygen -o backup.key` prints",
     example: "age1...",
-    isOptional: true,
+    withNone: "to store them in clear text",
     isMasked: true,
   },
   {
@@ -128,7 +130,11 @@ export function listProductionInputs(runtime: ProductionSettings["runtime"] | nu
   return PRODUCTION_INPUTS.filter((input) => input.runtime === undefined || input.runtime === runtime);
 }
 
-/** Converts answers to the settings of the file. An example replaces each missing required answer. */
+function getUnlessNone(answer = "none"): string | null {
+  return answer === "none" ? null : answer;
+}
+
+/** Converts answers to the settings of the file. An example or `none` replaces each missing required answer. */
 export function toProductionSettings(
   runtime: ProductionSettings["runtime"],
   answers: ProductionAnswers,
@@ -145,8 +151,8 @@ export function toProductionSettings(
     webhookFile: get("webhookFile"),
     image: get("image"),
     runbooks: get("runbooks"),
-    store: answers.store ?? null,
-    recipient: answers.recipient ?? null,
+    store: getUnlessNone(answers.store),
+    recipient: getUnlessNone(answers.recipient),
     heartbeatFile: answers.heartbeatFile ?? null,
   };
 }

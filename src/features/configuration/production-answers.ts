@@ -108,8 +108,8 @@ function listMissingFlags(options: CliOptions, runtime: ProductionRuntime | null
     });
 }
 
-function describeInput({ description, example }: ProductionInput): string {
-  return `${description}; for example ${example}`;
+function describeInput({ description, example, withNone }: ProductionInput): string {
+  return `${description}; for example ${example}${withNone === undefined ? "" : `, or none ${withNone}`}`;
 }
 
 /** Returns the problems of the answers that exist, by the rules of `vedette validate`. */

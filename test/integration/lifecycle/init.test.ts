@@ -66,6 +66,7 @@ it("init --production asks only for the missing values, and again after an inval
   await terminal.typeAfter("The public key", `${privateKey}${ENTER}`);
   await terminal.typeAfter("is a secret key", "");
   await terminal.typeAfter("The public key", ENTER);
+  await terminal.typeAfter("Enter a value", `none${ENTER}`);
   await terminal.typeAfter("heartbeat URL", ENTER);
   const output = await terminal.readAll();
   expect(output).toContain("doctor --production");
