@@ -125,7 +125,7 @@ export function checkDefaultSecurityOnLoopback(
   { problems, oncePerKey, getSourceKey }: ValidationRuleContext,
 ): void {
   const { usesDefault, security, proxy } = topology;
-  // A file with a password source has chosen its security, and gets only the warning about clear text.
+  // Such a file may already serve other hosts, and an invalid file would block every command, including `down`.
   if (hasOwnPassword(security)) return;
   if (!usesDefault.auth || security.tls !== null || problems.positions.keys.has("security.tls")) return;
   const binds = [
