@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseTestTopology } from "../../test/support/topology-text.ts";
+import { listTopologyProblems, parseTestTopology } from "../../test/support/topology-text.ts";
 import { getEffectiveDurability } from "../cluster/durability-change.ts";
 import {
   assertChangedDefaultsChosen,
@@ -103,3 +103,8 @@ it.each(["", "runtime: kubernetes", HOSTS, `${HOSTS}\nsecurity: { passwordFile: 
   "asks a cluster of the defaults 2 nothing about %j, although it gains backups",
   (text) => expect(listOfferedLines(text, 2)).toEqual([]),
 );
+
+it("names the shared password as the way to keep an ACL file next to a password source", () => {
+  const text = "security: { passwordFile: p }\nredis: { config: { aclfile: /users.acl } }";
+  expect(listTopologyProblems(text).join()).toMatch(/auth: password/);
+});

@@ -5,7 +5,7 @@ import { loadTopology, parseTopology } from "./load-topology.ts";
 describe("config show", () => {
   const text = `name: shop
 profile: store
-security: { passwordFile: pw }
+security: { passwordFile: pw, auth: password }
 redis:
   port: 7000
   config:

@@ -3,6 +3,7 @@ import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, ACL_USERS, getAclUserNa
 import { listAdditionalUsers, listStaticDirectives } from "../additional-users.ts";
 import type { RuntimeKind } from "../topology.ts";
 import { listConfiguredDirectives, type ValidationRule } from "./validation-rule.ts";
+import { hasOwnPassword } from "../settings/security-settings.ts";
 
 /**
  * Reports an error if the file sets a TLS directive that Vedette writes when `security.tls` is on.
@@ -131,13 +132,16 @@ export const checkModuleCommandAccess: ValidationRule = ({ security, redis }, { 
 export const checkManagedAclUsers: ValidationRule = (topology, { oncePerKey }) => {
   const { auth, application } = topology.security;
   if (auth !== "acl") return;
+  const unmanaged = hasOwnPassword(topology.security)
+    ? setting("security.auth", "password")
+    : setting("security", "off");
   const managedUsers = new Set(ACL_USERS.map((user) => getAclUserName(user, application)));
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
     const isConflict = name === "aclfile" || (name === "user" && managedUsers.has(args[0] ?? ""));
     if (!isConflict) continue;
     oncePerKey.error(key, "conflicts with the ACL users that Vedette manages with security.auth: acl", {
       found: args[0] ?? name,
-      hint: advise`use another user name and no aclfile; set the application's permissions in ${setting("security.application")}; or set ${setting("security", "off")} to manage all users yourself`,
+      hint: advise`use another user name and no aclfile; set the application's permissions in ${setting("security.application")}; or set ${unmanaged} to manage all users yourself`,
     });
   }
 };

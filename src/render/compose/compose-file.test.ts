@@ -197,7 +197,7 @@ describe("node services", () => {
   });
 
   it("reads the password only from a Compose secret", () => {
-    const file = renderAndParse("security: { passwordFile: /etc/pw }", "/etc/pw");
+    const file = renderAndParse("security: { auth: password, passwordFile: /etc/pw }", "/etc/pw");
     const master = getService(file, "redis-master");
     expect(file.secrets).toEqual({ redis_password: { file: "/etc/pw" } });
     expect(master.secrets).toEqual(["redis_password"]);
