@@ -15,7 +15,11 @@ it.each([
   ],
   [ALERTING, "monitoring: off", /: metrics \(\S+\), alerting \(\S+\), alert notifications \(\S+\)$/],
   ["", "monitoring: { alerts: { RedisNoMaster: off } }", /: the alert RedisNoMaster$/],
-  ["backup: { schedule: '0 2 * * *', pointInTime: true }", "", /scheduled backups.*point-in-time recovery/],
+  [
+    "backup: { schedule: '0 2 * * *', pointInTime: true }",
+    "backup: { schedule: off }",
+    /scheduled backups.*point-in-time recovery/,
+  ],
   ["backup: { s3: { url: 's3://bucket' } }", "", /backups in S3/],
   ["security: on", "security: off", /authentication.*TLS/],
   ["", "redis: { replicas: 0 }", /a replica that can be promoted/],

@@ -10,9 +10,9 @@ it("reports expiring credentials only if the supervisor uses them for S3 backups
   const nightly = parseBackupConfig('s3: { url: s3://bucket/redis }, schedule: "0 2 * * *"');
   expect(usesExpiringS3Credentials(nightly, sessionEnv)).toBe(true);
   expect(usesExpiringS3Credentials(nightly, { AWS_ACCESS_KEY_ID: "x" })).toBe(false);
-  expect(usesExpiringS3Credentials(parseBackupConfig("s3: { url: s3://bucket/redis }"), sessionEnv)).toBe(
-    false,
-  );
+  expect(
+    usesExpiringS3Credentials(parseBackupConfig("schedule: off, s3: { url: s3://bucket/redis }"), sessionEnv),
+  ).toBe(false);
   expect(usesExpiringS3Credentials(parseBackupConfig('schedule: "0 2 * * *"'), sessionEnv)).toBe(false);
 });
 
