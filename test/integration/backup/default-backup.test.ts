@@ -49,7 +49,7 @@ it("restores the first orders of a cluster without backup settings after FLUSHAL
 
 it("stays healthy if the default backup fails, and still reports a flush", async () => {
   const { run, flushAndGetAdvice } = await startCluster((dir) => writeFileSync(join(dir, "backups"), ""));
-  await run("health");
+  expect(await run("health", "--json")).toContain("which failed");
   expect(await run("status", "--json")).toContain("BACKUP_FAILED");
   await run("up");
   expect(await flushAndGetAdvice()).toContain("no usable backup");

@@ -284,7 +284,7 @@ function summarizeBackups({
     return backupId === null ? [] : [{ kind: "backups", summary: backupId, isOk: true }];
   const formatTime = (at: number) => new Date(at).toISOString();
   const lastBackupText = backup?.attempts
-    ? `last scheduled backup: ${formatTime(backup.at)}`
+    ? `last scheduled backup: ${formatTime(backup.at)}${backup.error === null ? "" : `, which failed: ${backup.error}`}`
     : "no scheduled backup has been due yet";
   const archiveText = archive?.restorableUntil
     ? `point-in-time recovery is possible up to ${formatTime(archive.restorableUntil)}`
