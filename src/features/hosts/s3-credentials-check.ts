@@ -25,7 +25,7 @@ export interface S3CredentialsProblem {
  * Tests from this workstation the S3 credentials in `env`, if no host has them yet. Creates no object.
  *
  * They must list and write the bucket. Listing is enough for a cluster that is or becomes a standby. It is also enough for
- * a cluster's first credentials if it recovers another cluster or writes nothing by itself, as in a rehearsal.
+ * a cluster's first credentials if it recovers another cluster or its file asks for no writes, as in a rehearsal.
  *
  * @returns null if the test passed or was not needed
  */
@@ -39,7 +39,8 @@ export async function findNewS3CredentialsProblem(
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
   if (s3 === null || !accessKeyId || !isNew) return null;
   const isReplacing = hosts.some(({ deployed }) => deployed?.backup.s3 != null);
-  const readsOnly = isRecovery || (schedule === null && !pointInTime);
+  const readsOnly =
+    isRecovery || ((schedule === null || topology.usesDefault.backupSchedule) && !pointInTime);
   const needsWrite = (isReplacing || !readsOnly) && !(await isStandbyAfterDeployment(topology, hosts));
   if (!secretAccessKey)
     return { reason: "AWS_SECRET_ACCESS_KEY is not set", isReplacing, needsWrite, isUntested: false };

@@ -1,6 +1,7 @@
 import { withTaskLock, type Context } from "../../engine/context.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
+import { waitForDefaultBackup } from "../backup/scheduled-backup.ts";
 import { prepareRestoreSource } from "../restore/prepare-restore-source.ts";
 import { DataLoadRejectedError } from "../backup/verification/scratch-server.ts";
 import type { CatalogedCopy } from "../safety-copies/copy-catalog.ts";
@@ -28,6 +29,7 @@ export async function verifySafetyCopy(
     onBytes: () => {},
   };
   const options = { identities: [], keepExpired: false, force: false, acceptsIncomplete: true };
+  await waitForDefaultBackup(ctx, signal);
   try {
     const { keys, warnings = [] } = await withTaskLock(ctx, "backup", () =>
       withPrivateTempDir(ctx.topology, "backup", (dir) =>

@@ -2,6 +2,7 @@ import { pollIndefinitely } from "../../base/clock.ts";
 import type { Context } from "../../engine/context.ts";
 import type { Lock } from "../../state/cluster-store.ts";
 import type { Io } from "../../terminal/io.ts";
+import { waitForDefaultBackup } from "../backup/scheduled-backup.ts";
 
 /**
  * The backup lock of a restore. It keeps backups and other restores away while the data is loaded and installed, but is
@@ -17,6 +18,7 @@ export class RestoreLock {
 
   /** @throws {VedetteError} that names the holder, if the lock is taken */
   async acquire(): Promise<void> {
+    await waitForDefaultBackup(this.ctx, this.signal);
     this.lock = await this.ctx.runtime.store.acquireLock("backup");
   }
 
