@@ -71,6 +71,7 @@ import {
 } from "./supervisor/supervisor-process.ts";
 import {
   updateDesiredState,
+  readDesiredState,
   readRestartState,
   SUPERVISOR_OWN_PROBLEMS_KEY,
 } from "./supervisor/supervisor-records.ts";
@@ -133,8 +134,13 @@ export function createStateDirectoryBinding(
     const marker = readStateDirMarker(paths);
     if (marker !== null) return marker.defaults ?? 1;
     // Nodes without a marker may have run with any defaults. The other runtimes record them with the deployment.
-    const hasRun = existsSync(paths.desiredState) && !RUNTIME_TRAITS[topology.runtime].spansHosts;
-    return hasRun ? 1 : DEFAULTS_VERSION;
+    // `down` also writes the desired state of a cluster that has never run.
+    const hasRun =
+      Object.values(readDesiredState(paths)).includes(true) ||
+      topology.redis.nodes.some(({ id }) => existsSync(paths.redis(id)));
+    return hasRun && existsSync(paths.desiredState) && !RUNTIME_TRAITS[topology.runtime].spansHosts
+      ? 1
+      : DEFAULTS_VERSION;
   }
 
   async function assertNoAddressDrift(action: string): Promise<void> {
