@@ -57,6 +57,7 @@ saved_stop_file=$clean_stop_file.saved
 . "${0%/*}/lib/aof-base.sh"
 . "${0%/*}/lib/archive-links.sh"
 . "${0%/*}/lib/safety-copies.sh"
+. "${0%/*}/lib/positions.sh"
 . "${0%/*}/lib/rdb-start.sh"
 . "${0%/*}/lib/divergence.sh"
 . "${0%/*}/lib/start-fence.sh"

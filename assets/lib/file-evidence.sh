@@ -334,20 +334,21 @@ run_observer() {
 # watch_files ROLE: observes the server's files until it exits: every 3 s on a replica in sync, and otherwise every second. A
 # server that does not reply keeps its evidence. ROLE is that of exec_redis.
 watch_files() {
-  local interval sections
+  local interval sections queried_parts
   info='' interval=1 sections='server persistence replication stats keyspace'
   while sleep_and_link "$interval" && is_server_alive; do
     check_held_files
     trust_own_rewrite
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
-    interval=1
+    interval=1 queried_parts=$aof_parts
     # shellcheck disable=SC2086 # one argument for each section
     query_kept_info "$sections" || { is_server_alive || return; info=$(await_self INFO $sections </dev/null); }
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     [ -n "$has_kept_connection" ] || keep_connection
     withdraw_if_diverged
     observe_files "$1"
+    update_position "$queried_parts"
     update_held_files aof
     update_held_files rdb
     update_archive_links

@@ -250,6 +250,7 @@ exec_redis() {
   label_rdb_start
   read_manifest
   check_archive_links_at_start "$role"
+  end_position_at_start
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"

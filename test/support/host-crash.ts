@@ -42,6 +42,7 @@ export function removeLastWrites(cluster: LiveCluster): void {
   writeFileSync(file, aof.slice(0, aof.lastIndexOf("*", aof.indexOf("last:1\r"))), "latin1");
   utimesSync(file, writtenAt, writtenAt);
   rmSync(join(cluster.runtime.paths.redis(MASTER), "last-seen"), { force: true });
+  rmSync(join(getDataDir(cluster, MASTER), "held/current/position"), { force: true });
 }
 
 /** Writes `count` keys, and waits until the replicas have them. */

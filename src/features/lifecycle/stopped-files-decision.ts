@@ -1,6 +1,7 @@
 import { createRefusalError, type VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
+import { describeLaterPosition, type LaterPosition } from "../../cluster/reverted-master-decision.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { FilePosition, StoppedFiles } from "../../state/stop-record.ts";
 
@@ -64,6 +65,24 @@ export function checkMasterFiles(
   return createRefusalError(
     `${action}: the master ${master} no longer has the files with which it stopped at ${formatUtcTime(own.recorded.at)}\n${lines.join("\n")}\nstarting it could erase the last writes on every node`,
     advise`${keepLastWrites}; to continue with the replaced files instead, run ${vedette`up --force-master ${present?.node ?? master}`}`,
+  );
+}
+
+/**
+ * Returns the refusal to start a master whose files are older than those of other nodes, or null.
+ * @param later the furthest node first
+ */
+export function checkLaterPositions(
+  action: string,
+  master: NodeId,
+  later: readonly LaterPosition[],
+): VedetteError | null {
+  const [best] = later;
+  if (best === undefined) return null;
+  const lines = later.map((each) => `  ${describeLaterPosition(each)}`);
+  return createRefusalError(
+    `${action}: the files of the master ${master} are older than those of its replicas; was its disk reverted to a copy or a snapshot?\n${lines.join("\n")}\nstarting it could erase the last writes on every node`,
+    advise`to keep the last writes, run ${vedette`up --force-master ${best.node}`}; to continue with the older files instead, run ${vedette`up --force-master ${master}`}`,
   );
 }
 

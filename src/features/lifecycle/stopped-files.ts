@@ -1,11 +1,18 @@
 import { describeError } from "../../base/errors.ts";
+import {
+  findLaterPositions,
+  isOrdinaryLoss,
+  type LaterPosition,
+} from "../../cluster/reverted-master-decision.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { findNodeByAddress, type NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
+import { readNodePositions } from "../../engine/node-positions.ts";
 import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/interface/node-records.ts";
 import { STOPPED_FILES_RECORD, type FilePosition } from "../../state/stop-record.ts";
 import { chooseInitialMaster, isInitialMasterRefusal } from "./initial-master.ts";
 import {
+  checkLaterPositions,
   checkMasterFiles,
   hasReplacedFiles,
   listReplicaWarnings,
@@ -18,7 +25,7 @@ interface NodeStates {
 }
 
 /**
- * Records the files of the nodes that `down` has just stopped cleanly. The caller must hold the lease. Only reports a failure,
+ * Records the files of the nodes that `down` has just stopped. The caller must hold the lease. Only reports a failure,
  * because the cluster is stopped either way.
  *
  * @param before the cluster before the stop
@@ -47,7 +54,8 @@ export async function recordStoppedFiles(ctx: Context, before: Snapshot): Promis
 }
 
 /**
- * Refuses to start the master with other files than `down` has recorded, and warns of such replicas.
+ * Refuses to start the master with other files than `down` has recorded, or with older ones than another node proves. Warns of
+ * replicas with other files.
  *
  * @param starting the nodes that are about to start
  * @throws {VedetteError} with the choice between the last writes and the present files; the cluster is unchanged
@@ -60,17 +68,43 @@ export async function assertFilesMatchLastStop(
   const master = findRecordedMaster(ctx, states);
   if (master === null) return;
   const comparisons = await compareStoppedFiles(ctx, states);
-  const refusal = checkMasterFiles(`starting cluster ${ctx.topology.name}`, master, comparisons);
-  if (refusal !== null && starting.includes(master)) throw refusal;
+  if (starting.includes(master)) {
+    const action = `starting cluster ${ctx.topology.name}`;
+    const refusal =
+      checkMasterFiles(action, master, comparisons) ??
+      checkLaterPositions(action, master, await findProofOfRevert(ctx, states, master));
+    if (refusal !== null) throw refusal;
+  }
   const relevant = comparisons.filter(({ node }) => node === master || starting.includes(node));
   for (const warning of listReplicaWarnings(master, relevant)) ctx.report(`warning: ${warning}`);
 }
 
-/** Returns the master if it is stopped and its files were replaced since `down`, and otherwise null. */
+/** Returns the master if it is stopped and its files were replaced, and otherwise null. */
 export async function findMasterWithReplacedFiles(ctx: Context, states: NodeStates): Promise<NodeId | null> {
   const master = findRecordedMaster(ctx, states);
+  if (master === null) return null;
   const comparisons = await compareStoppedFiles(ctx, states);
-  return comparisons.some((each) => each.node === master && hasReplacedFiles(each)) ? master : null;
+  if (comparisons.some((each) => each.node === master && hasReplacedFiles(each))) return master;
+  return (await findProofOfRevert(ctx, states, master)).length > 0 ? master : null;
+}
+
+/** Returns the nodes that are ahead of a stopped master's files, unless a crash or a power cut explains that. */
+async function findProofOfRevert(
+  ctx: Context,
+  { records, processes }: NodeStates,
+  master: NodeId,
+): Promise<LaterPosition[]> {
+  const record = records.redis.find(({ node }) => node === master);
+  const isStopped = processes.some(({ node, state }) => node === master && state === "stopped");
+  if (record?.positions?.current == null || !isStopped) return [];
+  const nodes = await Promise.all(records.redis.map((each) => readNodePositions(ctx, each)));
+  const own = nodes.find(({ node }) => node === master)?.positions[0];
+  if (own === undefined) return [];
+  const later = findLaterPositions(
+    own,
+    nodes.filter(({ node }) => node !== master),
+  );
+  return later.every((each) => isOrdinaryLoss(own, each, record.isSameBoot === true)) ? [] : later;
 }
 
 function findRecordedMaster({ topology }: Context, { records }: NodeStates): NodeId | null {

@@ -41,7 +41,8 @@ function toAnswer(entry: FailoverEntry, incident: Incident | undefined): LossAns
     epoch,
     from,
     to,
-    isUnlisted: answer === "unknown" && incident?.hasSavedWrites !== true,
+    isUnlisted:
+      (answer === "unknown" || (answer === "lost" && epoch === null)) && incident?.hasSavedWrites !== true,
   };
   if (incident === undefined || answer === "none") {
     const review = state === "pending" ? state : "closed";

@@ -87,8 +87,9 @@ export async function completeFailoverLog(ctx: Context, snapshot: Snapshot): Pro
   const { store } = ctx.runtime;
   const decision = getSentinelMajorityMaster(ctx.topology, snapshot.sentinels);
   if (decision === null || (await isSwitchoverRunning(store, snapshot))) return null;
+  const isEveryNodeUp = snapshot.nodes.every(({ state }) => state === "up");
   for (const status of snapshot.nodes)
-    if (hasRejoined(snapshot, status.node)) await collectRestartMarkers(ctx, status);
+    if (hasRejoined(snapshot, status.node)) await collectRestartMarkers(ctx, status, isEveryNodeUp);
   return updateFailoverLog(store, (log) =>
     addResyncEvidence(appendFailover(log, decision, ctx.clock.now()), snapshot),
   );

@@ -12,8 +12,12 @@ async function collect(...rounds: string[][]): Promise<string[]> {
   const store = createMemoryStore();
   for (const [index, names] of rounds.flatMap((each) => [each, each]).entries()) {
     const data = { list: async () => names.map((name) => ({ name })), unpinFiles: async () => {} };
-    const ctx = { runtime: { store, data }, clock: { now: () => index * 1000 } } as unknown as Context;
-    await collectRestartMarkers(ctx, { node: "a", role: "master", replId: `${index}` } as RedisStatus);
+    const nodeRecords = { read: async () => ({ redis: [] }) };
+    const ctx = {
+      runtime: { store, data, nodeRecords },
+      clock: { now: () => index * 1000 },
+    } as unknown as Context;
+    await collectRestartMarkers(ctx, { node: "a", role: "master", replId: `${index}` } as RedisStatus, true);
   }
   return (await readFailoverLog(store)).map(
     ({ id, answer, replId }) => `${id.slice(16)} ${answer} ${replId?.[0] ?? "-"}`,

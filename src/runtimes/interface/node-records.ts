@@ -1,3 +1,4 @@
+import { parsePositions, type HistoryPosition } from "../../cluster/reverted-master-decision.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { detectOnDiskDataFormat, type OnDiskDataFormat } from "../shared/node-data/data-format.ts";
 import { findLastDataFile, type LastDataFile } from "../shared/node-data/last-data-file.ts";
@@ -36,6 +37,10 @@ export interface RedisOnDiskState {
   format: OnDiskDataFormat | null;
   /** Absent if the node has no such file, or if a changed setting leads away from its data. */
   lastFile?: LastDataFile;
+  /** How far its files reach in the history of its last process, and in earlier ones. Absent without such a record. */
+  positions?: { current: HistoryPosition | null; ended: HistoryPosition[] };
+  /** True if the node last started in the present boot of the host that reads its files. */
+  isSameBoot?: true;
   /**
    * The ID of the data set in the node's directory, which changes after a wipe. Null before the first start.
    */
@@ -84,12 +89,13 @@ export interface RedisNodeFileContents extends DataFileProbes {
   nextConf: string | null;
   startRecord: string | null;
   dataId: string | null;
+  isSameBoot?: boolean;
 }
 
 /** Builds a Redis node's record of its role and data from its files. */
 export function buildRedisOnDiskState(
   node: RedisNode,
-  { conf, nextConf, startRecord, dataId, ...probes }: RedisNodeFileContents,
+  { conf, nextConf, startRecord, dataId, isSameBoot, ...probes }: RedisNodeFileContents,
 ): RedisOnDiskState {
   const replicaOf = conf === null ? null : parseReplicaOf(conf);
   const orphanedData =
@@ -97,6 +103,9 @@ export function buildRedisOnDiskState(
   const isOrphaned = orphanedData?.hasData === true && orphanedData.setting !== "appendonly";
   const lastFile =
     conf === null || nextConf === null || isOrphaned ? null : findLastDataFile(conf, nextConf, probes);
+  const readPositions = (name: string) =>
+    lastFile === null ? [] : parsePositions(probes.readHead(`${node.dataDir}/held/current/${name}`));
+  const [[current = null], ended] = [readPositions("position"), readPositions("histories")];
   return {
     node: node.id,
     hasConfig: conf !== null,
@@ -104,6 +113,8 @@ export function buildRedisOnDiskState(
     hasData: listDataFileNames(node, conf).some((name) => probes.getSize(`${node.dataDir}/${name}`) > 0),
     orphanedData,
     ...(lastFile !== null && { lastFile }),
+    ...((current !== null || ended.length > 0) && { positions: { current, ended } }),
+    ...(isSameBoot === true && { isSameBoot }),
     format: conf === null ? null : detectOnDiskDataFormat(conf, probes),
     dataId: dataId?.trim() || null,
     epoch: computeReachedEpoch(startRecord, replicaOf),

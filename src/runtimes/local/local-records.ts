@@ -14,6 +14,7 @@ import {
   type ClusterOnDiskState,
 } from "../interface/node-records.ts";
 import type { NodeAddress } from "../shared/node-config/address-rewrite.ts";
+import { getBootId } from "../../state/process-identity.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { readRecordedPositions } from "../control-plane/supervisor/supervisor-records.ts";
 import { getPreviousStateDir, readStateDirMarker } from "../../state/state-marker.ts";
@@ -42,6 +43,7 @@ export async function readLocalClusterOnDiskState(
       nextConf: relocate(await copy.renderNextConf()),
       startRecord,
       dataId: await readDataId(node, servers),
+      isSameBoot: (await servers.files.read(join(paths.nodeDir(node), "boot-id")))?.trim() === getBootId(),
     };
     const record = await withFileProbes(servers, (probes) =>
       buildRedisOnDiskState(node, { ...files, ...probes }),

@@ -1,16 +1,20 @@
-import { cpSync, renameSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import type { NodeId } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import {
   crashHost,
+  getDataDir,
   MASTER,
   OTHER_REPLICA,
   RDB_ONLY_YAML,
   REPLICA,
   runOrFail,
   startCluster,
+  waitForLoss,
+  waitForObservation,
+  writeKeys,
 } from "../../support/host-crash.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 
@@ -112,6 +116,119 @@ describe("a master whose directory was replaced with an older copy after `down`"
     rmSync(dir, { recursive: true });
     renameSync(kept, dir);
     await runOrFail(cluster, "up", "--no-supervisor");
+    await expectValueEverywhere(cluster, "new");
+  });
+});
+
+describe("a master whose directory was replaced with an older copy without a clean `down`", () => {
+  /** Copies the directory of the master once it has been idle for 3 s, so that no crash could explain a loss. */
+  async function copyIdleMaster(cluster: LiveCluster): Promise<() => void> {
+    const isIdle = () => {
+      const record = readFileSync(join(getDataDir(cluster, MASTER), "held/current/position"), "utf8");
+      const [observedAt = 0, writtenAt = 0] = record.split(" ").slice(3, 5).map(Number);
+      return observedAt - writtenAt > 2;
+    };
+    for (const id of cluster.listDataNodeIds()) await waitForObservation(cluster, id);
+    await cluster.waitFor("the master is idle", isIdle);
+    return copyNodeDir(cluster, MASTER);
+  }
+
+  /** Copies the directory of the stopped master, and starts the cluster again. */
+  async function copyStoppedMaster(cluster: LiveCluster): Promise<() => void> {
+    for (const id of cluster.listDataNodeIds()) await waitForObservation(cluster, id);
+    await runOrFail(cluster, "down");
+    cluster.disconnect();
+    const revert = copyNodeDir(cluster, MASTER);
+    await runOrFail(cluster, "up", "--no-supervisor");
+    for (const id of cluster.listDataNodeIds()) await waitForObservation(cluster, id);
+    return revert;
+  }
+
+  async function changeValues(cluster: LiveCluster): Promise<void> {
+    await cluster.writeReplicated("value", "new");
+    await writeKeys(cluster, "first", 100);
+  }
+
+  const forceDown = async (cluster: LiveCluster) => {
+    await runOrFail(cluster, "down", "--force", "--yes");
+    cluster.disconnect();
+  };
+
+  const pretendReboot = (cluster: LiveCluster) => {
+    for (const id of cluster.listDataNodeIds())
+      writeFileSync(join(cluster.runtime.paths.redis(id), "boot-id"), "an-earlier-boot\n");
+  };
+
+  it.each([
+    ["`down --force`", forceDown],
+    ["a crash", crashHost],
+  ])("is refused after %s, and the advised replica has the last writes", async (_, stop) => {
+    const cluster = await startWithOldValue();
+    const revert = await copyIdleMaster(cluster);
+    await changeValues(cluster);
+    await stop(cluster);
+    revert();
+    await expectRefusal(cluster, "start", MASTER);
+    const [, advised = ""] =
+      /up --force-master (\S+?);/.exec(await expectRefusal(cluster, "up", "--yes")) ?? [];
+    await runOrFail(cluster, "up", "--force-master", advised, "--yes");
+    await expectValueEverywhere(cluster, "new");
+  });
+
+  it("is refused after a power cut if the copy is from before a restart, and starts if forced", async () => {
+    const cluster = await startWithOldValue();
+    const revert = await copyStoppedMaster(cluster);
+    await changeValues(cluster);
+    await crashHost(cluster);
+    revert();
+    pretendReboot(cluster);
+    expect(await expectRefusal(cluster, "up")).toContain("has replicated from a later run of the master");
+    await runOrFail(cluster, "up", "--force-master", MASTER, "--yes");
+    await expectValueEverywhere(cluster, "old");
+    await crashHost(cluster);
+    await runOrFail(cluster, "up");
+  });
+
+  it("is refused if the copy is from before a switchover and back", async () => {
+    const cluster = await startWithOldValue();
+    const revert = await copyIdleMaster(cluster);
+    for (const id of [REPLICA, MASTER]) await runOrFail(cluster, "switchover", "--to", id, "--yes");
+    await changeValues(cluster);
+    await waitForObservation(cluster, OTHER_REPLICA);
+    await crashHost(cluster);
+    revert();
+    expect(await expectRefusal(cluster, "up")).toContain("has replicated from a later run of the master");
+  });
+
+  it("starts after a power cut that has cost it only the last seconds", async () => {
+    const cluster = await startWithOldValue();
+    const revert = await copyIdleMaster(cluster);
+    await changeValues(cluster);
+    await crashHost(cluster);
+    revert();
+    pretendReboot(cluster);
+    await runOrFail(cluster, "up");
+    expect(await waitForLoss(cluster, REPLICA)).toMatchObject({ kind: "power-cut" });
+  });
+
+  it.each([
+    ["a running master", copyIdleMaster, "lost-writes"],
+    ["a stopped master", copyStoppedMaster, "possible-loss"],
+  ])("opens an incident if the nodes start without `up` from a copy of %s", async (_, copy, kind) => {
+    const cluster = await startWithOldValue();
+    const revert = await copy(cluster);
+    await changeValues(cluster);
+    await crashHost(cluster);
+    revert();
+    await cluster.start(...cluster.listSentinelIds(), ...cluster.listDataNodeIds());
+    await expectValueEverywhere(cluster, "old");
+    await runOrFail(cluster, "up");
+    const incident = await waitForLoss(cluster, REPLICA);
+    expect(incident.kind).toBe(kind);
+    const { out } = await runVedetteInProcess(cluster.dir, "lost-writes");
+    expect(out).toContain("started from older files");
+    expect(out).not.toContain("none lost");
+    await runOrFail(cluster, "restore", incident.safetyCopy ?? "", "--yes");
     await expectValueEverywhere(cluster, "new");
   });
 });

@@ -23,6 +23,7 @@ import {
   type RedisOnDiskState,
   type ClusterOnDiskState,
 } from "../../interface/node-records.ts";
+import { getBootId } from "../../../state/process-identity.ts";
 import { rewriteNodeAddresses, type NodeConfAndStartRecord, type NodeAddress } from "./address-rewrite.ts";
 import { applyTemporaryConfigOverrides, type TemporaryConfigOverrides } from "./temporary-overrides.ts";
 import type { InitialMaster } from "../../interface/node-host.ts";
@@ -100,13 +101,17 @@ export class ContainerNodeConfigFiles {
     node: RedisNode,
     lastAddresses: readonly NodeAddress[],
   ): Promise<RedisOnDiskState> {
-    const [files, dataId] = await Promise.all([readNodeFiles(disk, node, "started"), this.readDataId(disk)]);
+    const [files, dataId] = await Promise.all([
+      readNodeFiles(disk, node, "started", "boot-id"),
+      this.readDataId(disk),
+    ]);
     const containerNode = { ...node, dataDir: CONTAINER_DATA_DIR };
     const next = previewNextConfig(toWorkingCopy(node, files), this.renderTemplate(node));
     const known = {
       ...rewriteNodeAddresses(this.topology, toPersistedState(node, files), lastAddresses),
       nextConf: next,
       dataId,
+      isSameBoot: files.get("boot-id")?.trim() === getBootId(),
     };
     const [sizes, heads] = [new Map<string, number>(), new Map<string, string>()];
     const load = {
