@@ -1,7 +1,7 @@
 # Keeps a replica that has rejected a replicated command from being promoted. Such a replica advances its offset anyway,
-# and only increments `unexpected_error_replies` (afterErrorReply in the Redis source). A restart resets that counter, and
-# a partial resync would then keep the wrong data, so `diverged_file` records it next to the data.
-# src/cluster/divergence.ts has the same rule.
+# and only increments `unexpected_error_replies` (afterErrorReply in the Redis source). A restart or CONFIG RESETSTAT resets
+# that counter and keeps the wrong data, so `diverged_file` records it next to the data, with the server's run ID.
+# src/cluster/divergence.ts has the same rule, and src/engine/earlier-divergence.ts reads the file.
 #
 # Reads: info, state, DATA_DIR
 # Sets:  state
@@ -14,13 +14,22 @@ has_diverged() {
   case $info in *unexpected_error_replies:[1-9]*) ;; *) return 1 ;; esac
 }
 
-# withdraw_if_diverged: sets replica-priority 0 on a replica that has diverged, and creates `diverged_file`.
+# withdraw_if_diverged: sets replica-priority 0 on a replica that has diverged, and creates `diverged_file`. A reset of the counter
+# counts only on a master, whose data the operator has then chosen to keep.
 withdraw_if_diverged() {
-  has_diverged || return 0
+  local run_id marked_run_id
+  has_diverged || [ -e "$diverged_file" ] || return 0
+  case $info in
+    *role:slave*) ;;
+    *unexpected_error_replies:0*) remove_files "$diverged_file" && return 0 ;;
+    *) return 0 ;;
+  esac
   case $info in *slave_priority:0*) ;; *) send_to_self 'CONFIG SET replica-priority 0' >/dev/null ;; esac
-  [ ! -e "$diverged_file" ] || return 0
+  run_id=${info#*run_id:} && run_id=${run_id%%[!0-9a-f]*} marked_run_id=''
+  read -r marked_run_id 2>/dev/null <"$diverged_file"
+  has_diverged && [ "$marked_run_id" != "${run_id:--}" ] || return 0
   log_message 'has rejected a replicated command, and is not eligible for promotion'
-  write_file "$diverged_file" '' && sync_directories
+  write_file "$diverged_file" "${run_id:--}" && sync_directories
 }
 
 # resync_if_diverged: forces a full resync of a replica that has started with `diverged_file`, and deletes that file once the

@@ -55,6 +55,7 @@ import {
   type Context,
   type ObservingContext,
 } from "./context.ts";
+import { addEarlierDivergence } from "./earlier-divergence.ts";
 import { readLastWriteTime } from "./last-write-time.ts";
 import { isAppendingToTruncatedAof } from "./truncated-aof.ts";
 import { addNodeLogErrorsToSnapshot } from "./log-reasons.ts";
@@ -73,7 +74,10 @@ const NORMAL_FENCE_SECONDS = 3;
  * @param pool keeps connections for the next observation; connecting is half of an observation's cost
  */
 export async function observeCluster(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
-  const observed = await addSuspensions(ctx, await observeWithoutLogs(ctx, pool));
+  const observed = await addSuspensions(
+    ctx,
+    await addEarlierDivergence(ctx, await observeWithoutLogs(ctx, pool)),
+  );
   const snapshot = needsDataChoice(observed) ? await addLastWriteTimes(ctx, observed) : observed;
   return addNodeLogErrorsToSnapshot(ctx.runtime, await addAofTruncation(ctx, snapshot));
 }

@@ -1,7 +1,7 @@
 import { mkdir, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
+import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { pluralize } from "../../base/units.ts";
 import type { Context } from "../../engine/context.ts";
@@ -11,6 +11,7 @@ import { ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-str
 import { assertLocalFreeSpace } from "../backup/free-space.ts";
 import type { RestoreSourceRequest } from "./restore-source.ts";
 import { findAofTail } from "../safety-copies/aof-tail.ts";
+import { findUnloadableWrites } from "../safety-copies/copy-contents.ts";
 import { findSafetyCopy, type CatalogedCopy } from "../safety-copies/copy-catalog.ts";
 
 /** A safety copy has missing or corrupt files. */
@@ -19,10 +20,11 @@ export class DamagedCopyError extends VedetteError {
     action: string,
     readonly damage: readonly string[],
     isLoadable: boolean,
+    next: Advice = advise`choose another source (${vedette`backup list`})${isLoadable ? ", or add --force to load the data up to the damage" : ""}`,
   ) {
     super(`${action}: the safety copy is damaged: ${damage.join("; ")}`, {
       code: "REFUSED",
-      next: advise`choose another source (${vedette`backup list`})${isLoadable ? ", or add --force to load the data up to the damage" : ""}`,
+      next,
     });
   }
 }
@@ -49,6 +51,7 @@ export async function fetchSafetyCopy(request: RestoreSourceRequest): Promise<Fe
   const isLoadable = base !== null || increments.length > 0;
   if (copy.damage.length > 0 && !(force && isLoadable))
     throw new DamagedCopyError(action, copy.damage, isLoadable);
+  if (!force) assertNoUnloadableWrites(action, copy);
   if (gaps.length > 0 && !force && acceptsIncomplete !== true)
     throw createRefusalError(
       `${action}: the safety copy is incomplete: ${gaps.join("; ")}`,
@@ -65,6 +68,21 @@ export async function fetchSafetyCopy(request: RestoreSourceRequest): Promise<Fe
   const { path, damage, warnings } = await fetchAof(request, copy, download);
   if (damage.length > 0 && !force) throw new DamagedCopyError(action, damage, true);
   return { path, damage: [...copy.damage, ...damage], warnings: [...gapWarnings, ...warnings] };
+}
+
+/** Refuses a copy whose last writes are known to be missing, because even a restore of some keys would bring back older values. */
+function assertNoUnloadableWrites(action: string, { node, dir, files }: CatalogedCopy): void {
+  const file = findUnloadableWrites(files);
+  if (file === undefined) return;
+  const name = escapeControlChars(file.name);
+  throw new DamagedCopyError(
+    action,
+    [
+      `${node} had not finished rewriting its AOF, so its last writes are in ${name}, which may not continue the other files`,
+    ],
+    true,
+    advise`choose another source (${vedette`backup list`}). Or copy ${dir}/${name} from the data directory of ${node}, and add --force to load the data without it; if that data has all earlier writes, then pipe the file into ${vedette`connect-master -- --pipe`}`,
+  );
 }
 
 type Downloader = (file: DataFile, to: string) => Promise<void>;

@@ -30,6 +30,11 @@ export function findAofManifestFile(files: readonly DataFile[]): DataFile | unde
   return files.find(({ name }) => name.endsWith(".manifest"));
 }
 
+/** Returns the file of a copy that has writes which no restore can load. */
+export function findUnloadableWrites(files: readonly DataFile[]): DataFile | undefined {
+  return files.find(({ name, bytes }) => bytes > 0 && TEMP_INCREMENT_PATTERN.test(name));
+}
+
 /**
  * Determines which files of a safety copy a restore loads, and what is wrong with it.
  * @param manifest the content of its AOF manifest, or null if it has none

@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { expect, it, vi } from "vitest";
 import { readSafetyCopyCatalog } from "../../../src/features/safety-copies/copy-catalog.ts";
 import { renderSafetyCopiesSection } from "../../../src/features/safety-copies/render-copies.ts";
+import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { LocalNodeDataFileManager } from "../../../src/runtimes/local/local-data.ts";
 import { NO_COLORS } from "../../../src/terminal/colors.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
@@ -165,6 +166,23 @@ it("warns of an incomplete copy, and refuses to replace all data with it", async
     code: 0,
     created: 3,
     warnings: [expect.stringContaining("lost power")],
+  });
+});
+
+it("restores no key from a copy whose last writes are in a temporary file, unless forced", async () => {
+  const { id, dir } = await resetCopy();
+  writeFileSync(join(dir, "temp-appendonly.aof.incr"), encodeRespCommand(["SET", "key:1", "last"]));
+  const refusal = {
+    code: 1,
+    err: expect.stringContaining("/temp-appendonly.aof.incr from the data directory"),
+  };
+  expect(await run("restore", id, "--keys", "*", "--yes")).toMatchObject(refusal);
+  expect(await run("restore", id, "--yes")).toMatchObject(refusal);
+  expect(await runForCopies("verify", id)).toMatchObject({ code: 1 });
+  const { code, out } = await run("restore", id, "--keys", "*", "--yes", "--force", "--json");
+  expect({ code, ...(JSON.parse(out) as object) }).toMatchObject({
+    code: 0,
+    warnings: [expect.stringContaining("temp-appendonly.aof.incr")],
   });
 });
 

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
+import { waitForObservation } from "../../support/host-crash.ts";
 import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 
 const BAD = "redis-slave-1";
@@ -58,6 +59,25 @@ it("neither promotes nor backs up a replica that has rejected a command, until i
   expect(rebuilt.code, rebuilt.err).toBe(0);
   expect(await cluster.call(BAD, "LRANGE", "list", "0", "-1")).toEqual(["item"]);
   expect((await run("status", "--json")).out).not.toContain("COMMANDS_REJECTED");
+});
+
+it("keeps a diverged replica ineligible after CONFIG RESETSTAT, also under a new supervisor", async () => {
+  const { cluster, run, waitForWithdrawal } = await startDivergedCluster();
+  await waitForWithdrawal();
+  await waitForObservation(cluster, BAD);
+  await cluster.call(BAD, "CONFIG", "RESETSTAT");
+  expect((await run("status", "--json")).out).toContain("COMMANDS_REJECTED");
+  expect(await run("switchover", "--to", BAD, "--yes")).toMatchObject({ code: 1 });
+  expect(await run("backup", "--from", BAD)).toMatchObject({ code: 1 });
+
+  await cluster.call(BAD, "CONFIG", "SET", "replica-priority", "10");
+  await waitForWithdrawal();
+  await cluster.runtime.supervisor.start();
+  await cluster.call(BAD, "CONFIG", "RESETSTAT");
+  await waitForObservation(cluster, BAD);
+  expect(await cluster.call(BAD, "INFO", "commandstats")).not.toContain("config|set");
+  await cluster.kill("redis-master");
+  expect((await cluster.waitForNewMaster("redis-master")).master?.node).toBe("redis-slave-2");
 });
 
 it.each(["yes", "no"])(

@@ -11,16 +11,22 @@ import {
 import { isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
 import { listStoredBackupIds } from "./inventory-decision.ts";
 import { listExpectedItems } from "./missing-store-decision.ts";
+import { findUnmountedParent } from "./missing-store-mounts.ts";
 import { getHeartbeatFileName } from "./store-heartbeat.ts";
 
-/** The directory in `backup.dir` has none of the files that the cluster has stored there. */
+/** The directory in `backup.dir` is on a disk that is not mounted, or has none of the files that the cluster has stored there. */
 export class StoreMissingError extends VedetteError {
-  constructor(action: string, location: string) {
+  constructor(action: string, location: string, mountPoint: string | null = null) {
     super(
-      `${action}: ${location} has none of the files that this cluster has stored there; is its disk mounted?`,
+      mountPoint === null
+        ? `${action}: ${location} has none of the files that this cluster has stored there; is its disk mounted?`
+        : `${action}: ${location} is below ${mountPoint}, which is in /etc/fstab but is not mounted`,
       {
         code: "REFUSED",
-        next: advise`mount the disk; if those files are permanently gone, or the directory is meant to be new, run ${vedette`backup --force`}`,
+        next:
+          mountPoint !== null
+            ? "mount the disk, or remove it from /etc/fstab"
+            : advise`mount the disk; if those files are permanently gone, or the directory is meant to be new, run ${vedette`backup --force`}`,
       },
     );
   }
@@ -47,7 +53,11 @@ export async function isStoreMissing({ topology, runtime }: Context, store: Back
   return !backups.some((id) => stored.has(id));
 }
 
-/** @throws {StoreMissingError} if `isStoreMissing` */
+/** @throws {StoreMissingError} if `isStoreMissing`, or if the disk of `backup.dir` is known not to be mounted */
 export async function assertStorePresent(ctx: Context, store: BackupStore, action: string): Promise<void> {
   if (await isStoreMissing(ctx, store)) throw new StoreMissingError(action, store.location);
+  const { topology } = ctx;
+  if (!canBackupDiskBeMissing(topology) || store.location !== getBackupStoreLocation(topology)) return;
+  const mountPoint = await findUnmountedParent(store.location, topology.stateDir);
+  if (mountPoint !== null) throw new StoreMissingError(action, store.location, mountPoint);
 }
