@@ -60,6 +60,13 @@ update_position() {
   # The offset includes the writes that Redis has not yet appended.
   buffered_bytes=${info#*aof_buffer_length:} && buffered_bytes=${buffered_bytes%%[!0-9]*}
   total_bytes=$((aof_size + ${buffered_bytes:-0}))
+  # At its first start, Redis creates an empty base file and does not count it (aofOpenIfNeededOnServerStart in the Redis source).
+  case $aof_base:$info in
+    1:*"${nl}aof_base_size:0"*)
+      [ -n "${first_base_bytes:-}" ] || first_base_bytes=$(measure_file "$DATA_DIR/$AOF_DIR/${aof_files%%"$nl"*}" 2>/dev/null)
+      total_bytes=$((total_bytes + ${first_base_bytes:-0}))
+      ;;
+  esac
   join_aof_parts
   # Without a link, observe_files has not corrected `aof_size`.
   if [ "$observed_state" = outdated ] || [ "$1" != "$aof_parts" ] || [ -z "$joined_parts" ]; then

@@ -66,6 +66,8 @@ export const FailoverEntry = z.object({
   safetyCopy: z.string().nullable(),
   /** For a master's restart after a power cut, the ID of the boot that the power cut ended. */
   bootId: z.string().optional(),
+  /** True if another node proves a later position than the files from which the master restarted. */
+  hadOlderFiles: z.boolean().optional(),
   /** The ID of the replication history that the event ended, if there is no `divergence`. */
   replId: z.string().optional(),
 });

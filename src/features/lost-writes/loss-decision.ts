@@ -35,6 +35,7 @@ export function decideLoss(entry: FailoverEntry, evidence: LossEvidence): Incide
   const copies = evidence.copies
     .filter((copy) => !copy.isEmpty && findEventOfCopy(copy, evidence.failovers) === entry)
     .filter((copy) => entry.epoch === null || copy.node === from || findCopyEvidence(copy) !== null)
+    .filter((copy) => entry.hadOlderFiles !== true || copy.node !== from)
     .toSorted(compareCopies);
   const saved = evidence.savedWrites.find((each) => each.id === id);
   if (state === "pending") {

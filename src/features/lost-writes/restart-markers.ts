@@ -68,13 +68,15 @@ export async function collectRestartMarkers(
   const names = files
     .map(({ name }) => name)
     .filter((name) => MARKER_PATTERN.test(name) && (isEveryNodeUp || !known.markers.includes(name)));
-  const nodes = names.some((name) => /^(clean|crash)\.\w/.test(name)) ? await readAllPositions(ctx) : [];
+  const nodes = names.some((name) => /^(clean|crash|power-cut)\.\w/.test(name))
+    ? await readAllPositions(ctx)
+    : [];
   for (const name of names) {
     const [, kind = "", history = "-", detail] = MARKER_PATTERN.exec(name) ?? [];
     // The master has run from these files before, so the history since then has ended without a clean stop.
     const isReverted =
       !known.markers.includes(name) && known.markers.some((each) => each.startsWith(`clean.${history}.`));
-    const proof = kind === "clean" || kind === "crash" ? judgeByPositions(status, history, nodes) : null;
+    const proof = kind === "unsaved" ? null : judgeByPositions(status, history, nodes);
     if (kind === "clean" && !isReverted && proof === null) continue;
     const replId = kind === "clean" ? known.replId : history === "-" ? null : history;
     const suffix = `${kind === "clean" ? "reverted" : kind}-${(detail ?? history).replaceAll("-", "").slice(0, 10)}`;
@@ -84,6 +86,8 @@ export async function collectRestartMarkers(
       ...(kind === "power-cut" && { bootId: detail ?? "" }),
       ...(replId !== null && { replId }),
       ...proof,
+      // A power cut has an incident of its own, which does not page.
+      ...(kind === "power-cut" && { answer: "unknown", ...VERDICTS[kind] }),
     });
     const isSame = ({ id, from }: FailoverEntry) => from === node && id.endsWith(`-${suffix}`);
     await updateFailoverLog(store, (log) =>
@@ -126,6 +130,7 @@ function judgeByPositions(
     // A later history need not have a write.
     answer: best.bytes === null ? "unknown" : "lost",
     state: "open",
+    hadOlderFiles: true,
     reason: `it started from older files than its replicas had, as after a revert of its disk: ${describeLaterPosition(best)}`,
     ...(best.position.replId.length === history.length && { replId: best.position.replId }),
   };

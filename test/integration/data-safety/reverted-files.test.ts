@@ -155,8 +155,10 @@ describe("a master whose directory was replaced with an older copy without a cle
   };
 
   const pretendReboot = (cluster: LiveCluster) => {
-    for (const id of cluster.listDataNodeIds())
+    for (const id of cluster.listDataNodeIds()) {
       writeFileSync(join(cluster.runtime.paths.redis(id), "boot-id"), "an-earlier-boot\n");
+      rmSync(join(getDataDir(cluster, id), "dump.rdb")); // A newer one would show an orderly shutdown.
+    }
   };
 
   it.each([
