@@ -369,7 +369,7 @@ export function checkNoJsonBuilderInCli(source: ParsedSource): string[] {
 
 const writingModules =
   /^(node:fs(\/promises)?|write-file-atomic|.*\/base\/atomic-write\.ts|.*\/state\/state-files\.ts)$/;
-const readingNames = /^(read\w*|stat\w*|existsSync|createReadStream)$/;
+const readingNames = /^(read\w*|realpath|stat\w*|existsSync|createReadStream)$/;
 
 /**
  * Reports a file outside the runtimes that both refers to the state directory and imports functions that

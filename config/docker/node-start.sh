@@ -126,7 +126,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=d4dac5cb60fe
+script_version=635fe58c5daf
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -1355,20 +1355,21 @@ run_observer() {
 # watch_files ROLE: observes the server's files until it exits: every 3 s on a replica in sync, and otherwise every second. A
 # server that does not reply keeps its evidence. ROLE is that of exec_redis.
 watch_files() {
-  local interval sections
+  local interval sections queried_parts
   info='' interval=1 sections='server persistence replication stats keyspace'
   while sleep_and_link "$interval" && is_server_alive; do
     check_held_files
     trust_own_rewrite
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
-    interval=1
+    interval=1 queried_parts=$aof_parts
     # shellcheck disable=SC2086 # one argument for each section
     query_kept_info "$sections" || { is_server_alive || return; info=$(await_self INFO $sections </dev/null); }
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     [ -n "$has_kept_connection" ] || keep_connection
     withdraw_if_diverged
     observe_files "$1"
+    update_position "$queried_parts"
     update_held_files aof
     update_held_files rdb
     update_archive_links
@@ -2004,6 +2005,94 @@ update_held_files() {
   [ ! -d "$held_dir/$1" ] || write_label "$1"
 }
 
+# --- assets/lib/positions.sh ---
+# Records how far a node's files reach in each replication history. A copy of a directory has its own evidence (file-evidence.sh), so
+# only the records of the other nodes can show that it is old. src/cluster/reverted-master-decision.ts compares them.
+#
+# Below DATA_DIR/held/current:
+#   position   "REPLICATION_ID ROLE OFFSET TIME WRITTEN_AT PARTS BYTES GROWTH" of the running server's last observation. PARTS and BYTES
+#              are the AOF's files and their size at OFFSET, or "-". GROWTH lists "OFFSET:BYTES" for the last intervals in which the AOF
+#              grew, newest first, and WRITTEN_AT is the end of the newest. Times are in Unix seconds.
+#   histories  the earlier positions, newest first. The first two end with TAIL, the bytes by which the AOF grew after the last
+#              observation, or "-". The others have only ROLE and the start of the ID, because Vedette reads 1 KB of the file.
+#
+# Reads: held_dir, info, and the results of file-evidence.sh
+
+position_file=$held_dir/position
+histories_file=$held_dir/histories
+
+# read_position: sets `at_id`, `at_role`, `at_offset`, `at_time`, `at_written`, `at_parts`, `at_bytes` and `at_growth`. Fails if the
+# record is missing or damaged.
+read_position() {
+  read -r at_id at_role at_offset at_time at_written at_parts at_bytes at_growth 2>/dev/null <"$position_file" &&
+    [ -n "$at_growth" ] && is_number "$at_offset" && is_number "$at_bytes"
+}
+
+# join_aof_parts: sets `joined_parts` to `aof_parts` as one word. Call read_manifest first.
+join_aof_parts() {
+  local aof_part
+  joined_parts=''
+  for aof_part in $aof_parts; do joined_parts=$joined_parts${joined_parts:+,}$aof_part; done
+}
+
+# end_position TAIL: moves the results of read_position to `histories_file`. The caller must sync held_dir.
+end_position() {
+  { echo "$at_id $at_role $at_offset $at_time $at_written $at_parts $at_bytes $at_growth $1"; cat "$histories_file"; } |
+    awk 'NR <= 2 { print } NR > 2 && NR <= 24 { print substr($1, 1, 8), $2 }' | replace_file "$histories_file" || rm -f "$histories_file.tmp.$$"
+  rm -f "$position_file"
+}
+
+# end_position_at_start: ends the position of the last process, before the next one changes the files. Call read_manifest first.
+end_position_at_start() {
+  local tail_bytes
+  read_position || return 0
+  tail_bytes=-
+  join_aof_parts
+  if [ "$at_parts" = "$joined_parts" ]; then measure_aof && tail_bytes=$((aof_bytes - at_bytes)); fi
+  { end_position "$tail_bytes" && sync "$held_dir"; } 2>/dev/null
+}
+
+# update_position PARTS: applies the last observation. PARTS is `aof_parts` from before the query. Starts a subprocess only for a
+# new history, which it syncs to disk: after a power cut, a master's earlier history would look like a reverted disk. Call
+# observe_files first.
+update_position() {
+  local is_new buffered_bytes total_bytes
+  case $info in *"${nl}loading:1"*) return 0 ;; esac
+  is_new=''
+  if ! read_position || [ "$at_id" != "$own_repl_id" ]; then
+    # A replica that has lost its link keeps its history. One that has not synced yet has none.
+    [ -n "$active_role" ] || return 0
+    ! read_position || end_position - 2>/dev/null
+    is_new=yes at_written=0 at_parts=- at_bytes=0 at_growth=-
+  fi
+  # The offset includes the writes that Redis has not yet appended.
+  buffered_bytes=${info#*aof_buffer_length:} && buffered_bytes=${buffered_bytes%%[!0-9]*}
+  total_bytes=$((aof_size + ${buffered_bytes:-0}))
+  # At its first start, Redis creates an empty base file and does not count it (aofOpenIfNeededOnServerStart in the Redis source).
+  case $aof_base:$info in
+    1:*"${nl}aof_base_size:0"*)
+      [ -n "${first_base_bytes:-}" ] || first_base_bytes=$(measure_file "$DATA_DIR/$AOF_DIR/${aof_files%%"$nl"*}" 2>/dev/null)
+      total_bytes=$((total_bytes + ${first_base_bytes:-0}))
+      ;;
+  esac
+  join_aof_parts
+  # Without a link, observe_files has not corrected `aof_size`.
+  if [ "$observed_state" = outdated ] || [ "$1" != "$aof_parts" ] || [ -z "$joined_parts" ]; then
+    joined_parts=-
+  elif [ -z "$observed_state" ] && [ "${removed_bytes:-0}" -gt 0 ]; then
+    return 0
+  elif [ "${at_parts%%,*}" = "${joined_parts%%,*}" ] && [ "$total_bytes" -gt "$at_bytes" ]; then
+    at_growth=$at_offset:$((total_bytes - at_bytes)),${at_growth#-} at_written=$server_time
+    at_growth=${at_growth%,}
+    while [ "${#at_growth}" -gt 160 ]; do at_growth=${at_growth%,*}; done
+  fi
+  {
+    # Writes in place, so that a kill cannot leave the file empty. Only its first line counts.
+    printf '%s\n' "$own_repl_id ${active_role:-$at_role} $own_offset $server_time $at_written $joined_parts $total_bytes $at_growth" 1<>"$position_file"
+    [ -z "$is_new" ] || sync "$position_file" "$held_dir"
+  } 2>/dev/null
+}
+
 # --- assets/lib/rdb-start.sh ---
 # Starts a replica from the RDB file that it saved at shutdown, so that it needs only a partial resync. Redis reads the
 # replication ID and offset from an RDB file, but not from an AOF (loadDataFromDisk in the Redis source). The server
@@ -2126,9 +2215,9 @@ finish_rdb_start() {
 
 # --- assets/lib/divergence.sh ---
 # Keeps a replica that has rejected a replicated command from being promoted. Such a replica advances its offset anyway,
-# and only increments `unexpected_error_replies` (afterErrorReply in the Redis source). A restart resets that counter, and
-# a partial resync would then keep the wrong data, so `diverged_file` records it next to the data.
-# src/cluster/divergence.ts has the same rule.
+# and only increments `unexpected_error_replies` (afterErrorReply in the Redis source). A restart or CONFIG RESETSTAT resets
+# that counter and keeps the wrong data, so `diverged_file` records it next to the data, with the server's run ID.
+# src/cluster/divergence.ts has the same rule, and src/engine/earlier-divergence.ts reads the file.
 #
 # Reads: info, state, DATA_DIR
 # Sets:  state
@@ -2141,13 +2230,22 @@ has_diverged() {
   case $info in *unexpected_error_replies:[1-9]*) ;; *) return 1 ;; esac
 }
 
-# withdraw_if_diverged: sets replica-priority 0 on a replica that has diverged, and creates `diverged_file`.
+# withdraw_if_diverged: sets replica-priority 0 on a replica that has diverged, and creates `diverged_file`. A reset of the counter
+# counts only on a master, whose data the operator has then chosen to keep.
 withdraw_if_diverged() {
-  has_diverged || return 0
+  local run_id marked_run_id
+  has_diverged || [ -e "$diverged_file" ] || return 0
+  case $info in
+    *role:slave*) ;;
+    *unexpected_error_replies:0*) remove_files "$diverged_file" && return 0 ;;
+    *) return 0 ;;
+  esac
   case $info in *slave_priority:0*) ;; *) send_to_self 'CONFIG SET replica-priority 0' >/dev/null ;; esac
-  [ ! -e "$diverged_file" ] || return 0
+  run_id=${info#*run_id:} && run_id=${run_id%%[!0-9a-f]*} marked_run_id=''
+  read -r marked_run_id 2>/dev/null <"$diverged_file"
+  has_diverged && [ "$marked_run_id" != "${run_id:--}" ] || return 0
   log_message 'has rejected a replicated command, and is not eligible for promotion'
-  write_file "$diverged_file" '' && sync_directories
+  write_file "$diverged_file" "${run_id:--}" && sync_directories
 }
 
 # resync_if_diverged: forces a full resync of a replica that has started with `diverged_file`, and deletes that file once the
@@ -2564,6 +2662,7 @@ exec_redis() {
   label_rdb_start
   read_manifest
   check_archive_links_at_start "$role"
+  end_position_at_start
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"
