@@ -172,7 +172,7 @@ describe("a master whose directory was replaced with an older copy without a cle
     revert();
     await expectRefusal(cluster, "start", MASTER);
     const [, advised = ""] =
-      /up --force-master (\S+?);/.exec(await expectRefusal(cluster, "up", "--yes")) ?? [];
+      /up --force-master ([\w-]+)/.exec(await expectRefusal(cluster, "up", "--yes")) ?? [];
     await runOrFail(cluster, "up", "--force-master", advised, "--yes");
     await expectValueEverywhere(cluster, "new");
   });
