@@ -126,7 +126,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=635fe58c5daf
+script_version=d7062e9f376b
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -232,7 +232,7 @@ acquire_pid_file() {
 # Sends commands to Redis nodes and Sentinels, and keeps the password from untrusted listeners.
 #
 # Reads: node_dir, secret_file, REDIS_CLI, CLI_USER, TLS_CA, TLS_CERT, TLS_KEY, LOCAL_HOST, PORT, SINGLE_HOST,
-#        SEPARATE_HOSTS, IN_POD, ADDRESS, KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG
+#        SEPARATE_HOSTS, IN_POD, ADDRESS, KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, FENCE, HOLD_FILE
 # Sets:  query_timeout (which callers may change), trusted_uids, local_addresses, trusted_listeners,
 #        foreign_listeners
 
@@ -413,10 +413,14 @@ query_kept_info() {
 send_to_self() { printf '%s\n' "$@" | query_self; }
 
 # lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands. Fails
-# unless the server replies OK to each.
+# unless the server replies OK to each. In a cluster that another one has replaced, it sets the fence instead (docs/decisions/takeover.md).
 # shellcheck disable=SC2120 # node-runner.sh passes no commands
 lift_fence() {
-  set -- "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+  if [ -e "$HOLD_FILE-fence" ]; then
+    set -- 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" "$@"
+  else
+    set -- "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+  fi
   [ "$(send_to_self "$@" | grep -cx OK)" -eq $# ]
 }
 

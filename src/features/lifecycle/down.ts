@@ -158,7 +158,7 @@ export async function bringClusterDown(
         throw createPendingFailoverRefusal(`stopping cluster ${topology.name}`, pending);
     }
     await runSteps(ctx, "down", lease, steps, { executors: archiver?.executors ?? {} });
-    if (!force) await recordStoppedFiles(ctx, snapshot);
+    await recordStoppedFiles(ctx, snapshot);
     // No data node was running. A repeated `down` must not succeed where the first one has failed.
     const hasArchive = isArchivingCluster(topology, snapshot);
     if (!force && hasArchive && archiver?.isComplete === null && runtime.stateDirectory.wasStarted())
