@@ -378,6 +378,7 @@ describe("one page for each fault (promtool)", () => {
 
     const CAUSE_TEXTS: Record<WriteFailureCause, string> = {
       "no-master": "no node is master",
+      replaced: "another cluster has replaced this one, so its clients must move there",
       down: "the master r1 is down",
       unresponsive: "the master r1 is not responding",
       maxmemory: "r1 has reached maxmemory (256MiB)",

@@ -88,7 +88,7 @@ it("fences a site that returns after a power cut, keeps it fenced, and names its
   const master = await old.getMaster();
   await waitFor(
     "the start script to finish",
-    () => readFileSync(old.runtime.paths.log(master), "utf8").split("confirmed as master").length > 3,
+    async () => readFileSync(old.runtime.paths.log(master), "utf8").split("confirmed as master").length > 3,
     { timeoutMs: 30_000 },
   );
   expect(await tryWrite(old)).toContain("NOREPLICAS");
