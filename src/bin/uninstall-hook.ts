@@ -5,7 +5,7 @@ import { SUPERVISOR_COMPONENT } from "../render/kubernetes/object-helpers.ts";
 import { KubernetesApi } from "../runtimes/kubernetes/kubernetes-api.ts";
 
 /** The timeout ends the command before its connection times out, so that it cannot fence the nodes after the hook has failed. */
-const SCRIPT = 'exec timeout -k 5 110 "$@"';
+const SCRIPT = 'exec timeout 110 "$@"';
 const COMMAND = ["vedette", "backup", "archive", "--before-scale-down", "--json"];
 
 /** Archives the last writes before `helm uninstall` deletes the pods. See chart/templates/uninstall-hook.yaml. */

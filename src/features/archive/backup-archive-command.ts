@@ -29,7 +29,7 @@ export async function runBackupArchiveCommand(invocation: Invocation): Promise<n
   const signal = createInterruptAbortSignal(io, "archiving");
   if (options.worker === true) return runArchiveWorker(invocation, signal).then(() => 0);
   if (options.beforeScaleDown === true) {
-    printJson(io, { schema: 1, ...(await archiveBeforeScaleDown(openContext(io, options))) });
+    printJson(io, { schema: 1, ...(await archiveBeforeScaleDown(openContext(io, options), signal)) });
     return 0;
   }
   const { ctx, store } = await openLowPriorityBackupContext(io, options);

@@ -94,7 +94,10 @@ export interface ShutdownArchiveOutcome extends Pick<ShutdownArchiver, "isComple
  * Prepares a stop in the supervisor's pod: waits for a pending failover, and runs the archive steps of `down`. The caller decides
  * from the result whether to stop the pods.
  */
-export async function archiveBeforeScaleDown(ctx: Context): Promise<ShutdownArchiveOutcome> {
+export async function archiveBeforeScaleDown(
+  ctx: Context,
+  signal: AbortSignal,
+): Promise<ShutdownArchiveOutcome> {
   const { topology } = ctx;
   const pending = findPendingFailover(topology, await waitForPendingFailover(ctx, await observeCluster(ctx)));
   if (pending?.hasCrashed === true)
@@ -108,6 +111,7 @@ export async function archiveBeforeScaleDown(ctx: Context): Promise<ShutdownArch
   const archive = async () => {
     if (!shouldCompleteArchive(topology, await observeCluster(ctx))) return;
     await archiver.executors["archive-writes"](ctx, { do: "archive-writes" });
+    signal.throwIfAborted(); // no stop would follow the fences
     await archiver.executors["archive-last-writes"](ctx, { do: "archive-last-writes" });
   };
   await withLease(ctx, "down", "stop", archive, AbortSignal.timeout(TIMEOUT_MS.first));

@@ -82,7 +82,6 @@ export function renderSystemdUnit(topology: Topology, options: SystemdUnitOption
     "# A reload is a rolling restart. The master restarts last, after a switchover, so clients are still served.",
     `ExecReload=${formatVedetteCommand("restart", "--yes")}`,
     "# A unit restart is also rolling. A stop shuts down the Sentinels first, then each node after it has saved.",
-    "# `down` recognizes a stop by systemd, and then stops even if it cannot archive the last writes.",
     `ExecStop=${formatUnitCommand("/bin/sh", "-c", buildStopScript(topology, isSystemUnit), "sh", options.node, ...baseArgs)}`,
     "# systemd must not kill the nodes: a node that `down` leaves running still has unsaved data.",
     "KillMode=process",
