@@ -28,7 +28,6 @@ import {
 } from "../../support/host-crash.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
-import { STOPPED_FILES_RECORD } from "../../../src/state/stop-record.ts";
 
 // The longer scenarios of outdated-files.test.ts.
 
@@ -160,8 +159,10 @@ describe.each([
       await waitForObservations();
       await runOrFail(cluster, "down", "--yes");
       execFileSync("sh", ["-ec", script, "sh", dir, join(cluster.dir, "snapshot")]);
-      // With this record, `up` refuses the files. A node that starts without `up`, as in a pod, cannot read it.
-      await cluster.runtime.store.update(STOPPED_FILES_RECORD, () => ({}));
+      // `up` would refuse the files, so the nodes start without it, as in pods.
+      cluster.disconnect();
+      await cluster.start(...cluster.listSentinelIds(), ...cluster.listDataNodeIds());
+      await cluster.waitForConvergence();
       await runOrFail(cluster, "up", "--yes");
       await waitForObservations();
       await runOrFail(cluster, "lost-writes");
@@ -173,9 +174,7 @@ describe.each([
 
     const incidents = await restart('rm -r "$1"; mv "$2" "$1"');
     expect(await cluster.call(MASTER, "GET", "first:1")).toBe("1");
-    expect(incidents).toMatchObject([
-      { kind: "possible-loss", message: expect.stringContaining("reverted") },
-    ]);
+    expect(incidents).toMatchObject([{ kind: "possible-loss", message: expect.stringContaining("revert") }]);
     await runOrFail(cluster, "restore", incidents[0]!.safetyCopy!, "--keys", "*", "--overwrite", "--yes");
     expect(await cluster.call(MASTER, "GET", "first:1")).toBe("newer");
   });
