@@ -60,7 +60,7 @@ export async function runRoutedCommand(
     // The state directory records the runtime. The follow-up of `restore --into` concerns its target.
     selectClusterInSuggestions(options.into ?? options.file);
     await assertAllowedOnStandby(spec, options, topology);
-    await assertAllowedAfterTakeover(spec, invocation);
+    if (topology.backup.pointInTime) await assertAllowedAfterTakeover(spec, invocation);
     await assertStateNotMissing(spec, invocation, topology);
     return runHere();
   }
@@ -70,7 +70,7 @@ export async function runRoutedCommand(
   if (!isRemoteCluster(topology)) {
     if (route.refusalInCluster !== undefined) throw createRefusalError(route, route.refusalInCluster);
     await assertAllowedOnStandby(spec, options, topology);
-    await assertAllowedAfterTakeover(spec, invocation);
+    if (topology.backup.pointInTime) await assertAllowedAfterTakeover(spec, invocation);
     return runHere();
   }
   selectClusterInSuggestions(options.into ?? options.file, options.runtime);

@@ -273,7 +273,7 @@ describe("AOF archive", () => {
       ["one", "two"],
       ["one", "three", "two"],
     ]);
-    const stored = readdirSync(store.location).filter((name) => !name.endsWith(".json"));
+    const stored = readdirSync(store.location).filter((name) => !/\.(?:json|stamp)$/.test(name));
     for (const name of stored)
       expect(readFileSync(join(store.location, name)).subarray(0, 21).toString()).toBe(
         "age-encryption.org/v1",
@@ -391,7 +391,11 @@ describe("AOF archive", () => {
       `${id}.json`,
       ...[base, ...segments].map(({ file }) => file),
     ]);
-    expect(readdirSync(store.location).toSorted()).toEqual(files.toSorted());
+    expect(
+      readdirSync(store.location)
+        .filter((name) => !name.endsWith(".stamp"))
+        .toSorted(),
+    ).toEqual(files.toSorted());
     expect([chains.length, listRecoveryWindows(chains)]).toEqual([2, listRecoveryWindows(before)]);
   });
 

@@ -70,7 +70,7 @@ const takeBackup = (ctx: Context, signal: AbortSignal, request: Partial<BackupRe
 const neverAborted = new AbortController().signal;
 const listBackupFiles = () =>
   readdirSync(dir)
-    .filter((name) => name !== ".gitignore")
+    .filter((name) => name !== ".gitignore" && !name.endsWith(".stamp"))
     .toSorted();
 
 /**

@@ -4,7 +4,9 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { getSilenceLimitMs } from "../../../cluster/standby-status.ts";
 import type { Takeover } from "../../../cluster/takeover-status.ts";
 import type { AofArchiveState } from "../../../state/state-records.ts";
-import { HEARTBEAT_INTERVAL_MS } from "../../backup/catalog/store-heartbeat.ts";
+
+/** A running cluster writes three heartbeats in this time, in ms. */
+const MAX_HEARTBEAT_AGE_MS = 90_000;
 
 /** Returns when the cluster last knew that it was archiving and not replaced (Unix ms), or 0. */
 export function getConfirmedAt(
@@ -41,5 +43,5 @@ export function selectReplacement(
 /** Returns true if a successor has shown a recent sign of life. `heartbeat` is the content of its heartbeat file. */
 export function isSuccessorRunning({ at }: Takeover, heartbeat: string | null, now: number): boolean {
   const signs = [at, Date.parse(heartbeat ?? "")];
-  return signs.some((time) => Math.abs(now - time) <= 3 * HEARTBEAT_INTERVAL_MS);
+  return signs.some((time) => Math.abs(now - time) <= MAX_HEARTBEAT_AGE_MS);
 }
