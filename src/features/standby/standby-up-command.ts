@@ -12,16 +12,16 @@ import { runUpWithCredentialsCommand } from "../backup/credentials/up-credential
 import { runUpCommand, type UpVariant } from "../lifecycle/up-command.ts";
 import { upOperation } from "../lifecycle/up.ts";
 import { selectUpMode } from "./plan-standby-up.ts";
-import { withIdentityChecks } from "./up-identity.ts";
+import { withIdentityChecks, withoutEndedPromotion } from "./up-identity.ts";
 
 /** Implements `vedette up`, for a standby and for an ordinary cluster. */
 export async function runUpOrStandbyCommand(invocation: Invocation): Promise<number> {
   if (invocation.options.replaceData === true && isInSupervisorPod())
     return (await import("./replace-data-command.ts")).runReplaceDataCommand(invocation);
   return runUpWithCredentialsCommand(invocation, (input, installSecrets) =>
-    runUpCommand(input, installSecrets, async ({ topology, runtime }): Promise<UpVariant> => {
-      const record = await runtime.store.read(STANDBY_RECORD).catch(nullIfDamaged);
-      if (selectUpMode(topology, record) !== "ordinary")
+    runUpCommand(input, installSecrets, async (ctx): Promise<UpVariant> => {
+      const record = await ctx.runtime.store.read(STANDBY_RECORD).catch(nullIfDamaged);
+      if (selectUpMode(ctx.topology, await withoutEndedPromotion(ctx, record)) !== "ordinary")
         return {
           operation: (await import("./standby-up.ts")).standbyUpOperation,
           render: renderStandbySummary,

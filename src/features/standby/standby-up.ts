@@ -16,6 +16,7 @@ import { describeConversionLoss } from "./later-writes.ts";
 import { openSourceStore, resolveSourceName } from "./source-archive.ts";
 import { createSourceRefusal, findSourceProblem } from "./source-check.ts";
 import { standbyExecutors, waitUntilCaughtUp } from "./standby-executors.ts";
+import { withoutEndedPromotion } from "./up-identity.ts";
 
 /** Starts a standby, and first turns the cluster into one if `standby.of` is new. */
 export const standbyUpOperation: typeof upOperation = {
@@ -85,7 +86,7 @@ function findRecord(steps: readonly Step[]): StandbyRecord | null {
 async function getNextRecord(ctx: Context, confirmed?: StandbyRecord | null): Promise<StandbyRecord> {
   const { topology, runtime } = ctx;
   const stored = await runtime.store.read(STANDBY_RECORD);
-  const mode = selectUpMode(topology, stored);
+  const mode = selectUpMode(topology, await withoutEndedPromotion(ctx, stored));
   if (mode === "follow" && stored !== null) return stored;
   const of = topology.standby?.of;
   if (mode === "convert" && confirmed?.phase === "converting") return confirmed;

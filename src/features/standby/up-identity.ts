@@ -1,5 +1,7 @@
+import type { StandbyRecord } from "../../cluster/standby-status.ts";
+import type { Context } from "../../engine/context.ts";
 import { WRITER_STAMP_RECORD } from "../../state/writer-record.ts";
-import { assertNotReplaced } from "../archive/takeover/take-over.ts";
+import { assertNotReplaced, findReplacement } from "../archive/takeover/take-over.ts";
 import { renewIdOfCopy } from "../backup/catalog/store-writer.ts";
 import type { upOperation } from "../lifecycle/up.ts";
 
@@ -22,4 +24,13 @@ export function withIdentityChecks(operation: typeof upOperation): typeof upOper
       return result;
     },
   };
+}
+
+/** Returns the record for `selectUpMode`. A promotion protects a cluster from its old `standby.of` only until it is replaced. */
+export async function withoutEndedPromotion(
+  ctx: Context,
+  record: StandbyRecord | null,
+): Promise<StandbyRecord | null> {
+  if (record?.phase !== "promoted" || ctx.topology.standby?.of !== record.of) return record;
+  return (await findReplacement(ctx)) === null ? record : null;
 }

@@ -53,7 +53,10 @@ it("loses no write in a planned move and the move back, and keeps the old site's
   expect(await second.call(master, "GET", "n")).toBe(String(await outbound.last));
   expect((await second.observe()).nodes.find(({ node }) => node === master)?.fullResyncs).toBe(2);
 
-  await runAt(second, "up");
+  expect(await runVedetteAsync(second.dir, "up")).toMatchObject({
+    code: 0,
+    err: expect.stringContaining("ignores standby.of"),
+  });
   await runAt(second, "down");
   await runAt(second, "up");
   await runAt(second, "backup", "archive");
@@ -83,10 +86,7 @@ it("loses no write in a planned move and the move back, and keeps the old site's
 
   // The second site's file still names the first one.
   await runAt(first, "backup", "archive");
-  expect((await runVedetteAsync(second.dir, "up", "--yes")).err).toContain("ignores standby.of");
-  editConfig(second, (yaml) => yaml.replace(/^standby:/m, "#standby:"));
-  await runAt(second, "up");
-  editConfig(second, (yaml) => yaml.replace("#standby:", "standby:"));
+  expect((await runVedetteAsync(second.dir, "up", "--yes")).err).toContain("up --replace-data");
   await callMaster(first, "INCR", "n");
   await runAt(second, "up", "--replace-data", "--yes");
   await waitForSameData(first, second);
