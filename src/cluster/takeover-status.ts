@@ -3,6 +3,7 @@ import * as z from "zod";
 import { advise, setting, vedette, type Advice } from "../base/remedy.ts";
 import { sanitizeRemoteText } from "../base/remedy-schema.ts";
 import { formatUtcTime } from "../base/units.ts";
+import type { StandbyRecord } from "./standby-status.ts";
 
 const timestamp = z.number().nonnegative().max(8.64e15);
 const fullName = z.string().regex(/^\w[\w.-]{0,80}$/);
@@ -49,20 +50,25 @@ export function isSuperseded({ sourceEnd }: Takeover, claim: TakeoverClaim | nul
   return sourceEnd <= (claim?.at ?? -1);
 }
 
-/** Returns the takeover because of which the cluster must reject writes, or null. A standby rejects them anyway. */
+/** Returns the takeover because of which the cluster must reject writes, or null. Only a completed conversion to a standby ends that. */
 export function getReplacement({
   takeoverCheck,
   takeoverClaim,
-  standby,
+  standbyRecord,
 }: {
   takeoverCheck?: TakeoverCheck | null;
   takeoverClaim?: TakeoverClaim | null;
-  standby?: object;
+  standbyRecord?: Pick<StandbyRecord, "phase"> | null;
 }): Takeover | null {
   const takeover = takeoverCheck?.replacedBy ?? null;
-  return takeover === null || standby !== undefined || isSuperseded(takeover, takeoverClaim)
+  return takeover === null || hasSourceData(standbyRecord) || isSuperseded(takeover, takeoverClaim)
     ? null
     : takeover;
+}
+
+/** Returns true from the end of a conversion to the end of the promotion. */
+export function hasSourceData(record: Pick<StandbyRecord, "phase"> | null | undefined): boolean {
+  return record != null && record.phase !== "converting" && record.phase !== "promoted";
 }
 
 /** Describes a takeover in one clause. */

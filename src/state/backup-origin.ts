@@ -20,6 +20,11 @@ export const BackupOrigin = z.object({
    */
   host: z.string().transform(toSingleLine),
   directory: z.string().transform(toSingleLine),
+  /** If the cluster began as a copy of another one, the ID of that one. */
+  copyOf: z
+    .string()
+    .regex(/^[\w-]{1,64}$/)
+    .exactOptional(),
 });
 export type BackupOrigin = z.infer<typeof BackupOrigin>;
 

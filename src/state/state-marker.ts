@@ -159,6 +159,7 @@ export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): OwnBa
     id,
     host: hostname(),
     directory: resolveRealPath(baseDir),
+    ...(marker?.copyId !== undefined && marker.id !== undefined && { copyOf: marker.id }),
     hasOwnHistory: marker?.copyId === undefined,
   };
 }

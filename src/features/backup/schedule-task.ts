@@ -17,6 +17,7 @@ import type { Reporter } from "../../base/reporter.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import { countKeysForEarlyBackup, isEarlyBackupDue } from "./early-backup-decision.ts";
+import { getReplacement } from "../../cluster/takeover-status.ts";
 
 /** The interval between schedule checks, in ms. Schedules have a resolution of one minute. */
 const CHECK_INTERVAL_MS = 5_000;
@@ -65,6 +66,8 @@ export class ScheduledJobLauncher implements SupervisorTask {
   async run(snapshot: Snapshot): Promise<void> {
     const { observedAt, operation } = snapshot;
     if (selectScheduledJobHost(this.topology, snapshot) !== this.topology.localHost) return;
+    // A replaced cluster has outdated data, which must not displace its earlier backups.
+    if (getReplacement(snapshot) !== null) return;
     if (!hasElapsed(this.lastCheckedAt, CHECK_INTERVAL_MS, observedAt)) return;
     // The job would be refused and reported as failed. A restore holds the backup lock before it takes the lease,
     // while it fetches the backup and asks for confirmation.

@@ -46,6 +46,7 @@ import {
   withRestoreLease,
 } from "./restore.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
+import { withdrawClaim } from "../archive/takeover/take-over.ts";
 
 export interface RestoreOutcome {
   source: string;
@@ -223,6 +224,7 @@ async function rollBackRestore(
   const { store } = ctx.runtime;
   const { previousData } = pending;
   const startedAt = ctx.clock.monotonic();
+  if (pending.fromCluster !== undefined) await withdrawClaim(ctx, pending.fromCluster, pending.stamp);
   // If no file was moved, this is an ordinary start, and `vedette up` must be able to take over.
   if (previousData === null) await store.write(RESTORE_RECORD, null);
   const record = source === null ? pending : await copyPreviousDataBack(ctx, lease, pending, source);

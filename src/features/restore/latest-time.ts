@@ -46,9 +46,12 @@ export async function readArchiveEnd(
   // A delete marker on the newest chain must not make an older time the latest.
   const store = await tryIncludeHiddenBackups(visible, ["chain-"], report);
   const catalog = await readAofChainCatalog(store, owner);
-  // The two clusters of a takeover are both known, so neither can be mistaken for the other's empty replacement.
+  // The two clusters of a takeover are both known, so neither can be mistaken for the other's empty replacement. Nor can
+  // an original be mistaken for that of its copy.
   const isRelated = await readTakeoverRelations(store, formatOriginName(owner));
-  const others = catalog.others.filter((chain) => !isRelated(formatOriginName(chain)));
+  const others = catalog.others.filter(
+    (chain) => !isRelated(formatOriginName(chain)) && (chain.origin?.copyOf ?? null) !== owner.origin?.id,
+  );
   const { name, until, newest } = selectArchiveEnd(
     owner,
     { ...catalog, others },

@@ -1,7 +1,6 @@
 import { text } from "node:stream/consumers";
 import { describeError } from "../../base/errors.ts";
 import { formatUtcTime, pluralize } from "../../base/units.ts";
-import { getReplacement } from "../../cluster/takeover-status.ts";
 import { getDirectiveValue, type RedisNode } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -33,15 +32,12 @@ export async function describeConversionLoss(
 
 /** Describes the writes that a replaced cluster has taken since its successor's data ended. Returns null if it was not replaced. */
 async function describeLaterWrites(ctx: Context): Promise<string | null> {
-  const snapshot = await observeCluster(ctx);
-  // On Kubernetes, the pods have already started as a standby.
-  const { standby: _, ...records } = snapshot;
-  const takeover = getReplacement(records) ?? (await findReplacement(ctx));
+  const takeover = await findReplacement(ctx);
   if (takeover === null) return null;
   const { topology, runtime } = ctx;
   const from = takeover.continuedFrom ?? takeover.sourceEnd;
   const period = `after ${formatUtcTime(from)}, which ${takeover.successor} lacks`;
-  const id = findPreviousMaster(topology, snapshot, await runtime.nodeRecords.read());
+  const id = findPreviousMaster(topology, await observeCluster(ctx), await runtime.nodeRecords.read());
   const master = topology.redis.nodes.find((node) => node.id === id);
   try {
     if (master === undefined) throw new Error("its last master is unknown");

@@ -32,6 +32,7 @@ import { openSourceStore, SourceArchive } from "./source-archive.ts";
 import { standbyExecutors, waitForFeeder } from "./standby-executors.ts";
 import type { TakeoverClaim } from "../../cluster/takeover-status.ts";
 import { announceClaim, claimDataSet } from "../archive/takeover/take-over.ts";
+import { readTakeovers, selectRunningSuccessors } from "../archive/takeover/takeover-store.ts";
 
 /** The result of `vedette promote`. */
 export interface PromotionResult {
@@ -87,12 +88,13 @@ export const promoteOperation: Operation<PromotionRequest, { source: string }, P
       const record = await stopFeeder(ctx, stored, request, signal);
       const [snapshot, onDisk] = await Promise.all([observeCluster(ctx), ctx.runtime.nodeRecords.read()]);
       const steps = planPromotion(ctx.topology, record, { snapshot, onDisk });
-      const announcing = announceClaim(ctx, await claim(ctx, record, snapshot));
+      // The record precedes the first write, in case this command is killed.
+      const fenceProblem = await announceClaim(ctx, await claim(ctx, record, snapshot));
       const beforeStep = async (step: Step): Promise<void> => {
         if (step.do === "start-supervisor") await announce(ctx, record.source, record.promotion);
       };
       await runSteps(ctx, "promote", lease, steps, { executors: standbyExecutors, beforeStep });
-      return toResult(record.source, record.promotion, await announcing);
+      return toResult(record.source, record.promotion, fenceProblem);
     }),
 };
 
@@ -150,7 +152,15 @@ async function inspectSource(
     const options = { now: clock.now(), defaultIntervalMs: topology.backup.archiveIntervalMs };
     const end = toArchiveEnd(latest, await runtime.store.read(STANDBY_PROGRESS_RECORD), options);
     const reason = describeLiveSource(end, { at: heartbeat, intervalMs: HEARTBEAT_INTERVAL_MS }, options.now);
-    return { end, warning: reason && `${source} ${reason}` };
+    const ownId = (await runtime.stateDirectory.getOrigin())?.id;
+    const others = (await readTakeovers(store, source)).takeovers.filter(
+      ({ successorId }) => successorId !== ownId,
+    );
+    const [rival] = await selectRunningSuccessors(store, others, options.now);
+    const taken =
+      rival && `has been taken over by ${rival.successor} (on ${rival.successorHost}), which accepts writes`;
+    const problem = reason ?? taken ?? null;
+    return { end, warning: problem && `${source} ${problem}` };
   };
   const { end, warning } = await read().catch((error: unknown) => ({
     end: null,
@@ -159,7 +169,7 @@ async function inspectSource(
   if (warning === null || force) return { end, warning };
   throw createRefusalError(
     `promoting ${topology.name}: ${warning}`,
-    advise`stop the old site with ${vedette`down`} there, or make sure that it is lost, and try again; ${vedette`promote --force`} does not wait, and loses the writes that the standby lacks`,
+    advise`stop that site with ${vedette`down`} there, or make sure that it is lost, and try again; ${vedette`promote --force`} does not wait, and loses the writes that the standby lacks`,
   );
 }
 

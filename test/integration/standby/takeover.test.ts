@@ -216,6 +216,7 @@ it("fences a lost site after its recovery, but not after a rehearsal", async () 
   const recover = async (backup: string) => {
     const cluster = await LiveCluster.create(`backup: { dir: ${site.store}${backup} }`);
     onTestFinished(() => cluster.destroy());
+    await cluster.up();
     const source = await getFullName(site.cluster);
     await runAt(cluster, "restore", "--to-time", "latest", "--from-cluster", source, "--yes");
     return cluster;
@@ -224,4 +225,26 @@ it("fences a lost site after its recovery, but not after a rehearsal", async () 
   await runAt(site.cluster, "up", "--dry-run");
   const replacement = await recover(", pointInTime: true, archiveInterval: 1s");
   await expectRefusal(site.cluster, await getFullName(replacement), "up");
+  await runAt(replacement, "restore", "--rollback", "--yes");
+  await runAt(site.cluster, "up", "--dry-run");
+});
+
+it("refuses to promote a second standby, and counts the writes of a stopped site that had not archived them", async () => {
+  const [site, old, next] = await startPair();
+  const other = await site.startStandby({ replicas: 1 });
+  await old.runtime.supervisor.kill();
+  await waitFor("the archiver to exit", async () => !(await old.runtime.store.isLocked("archive")), {
+    timeoutMs: 30_000,
+  });
+  const { until } = (await site.listChains()).at(-1)!;
+  await waitFor("the archive to be silent", async () => Date.now() > until + 11_000, { timeoutMs: 30_000 });
+  for (const key of ["late:1", "late:2"]) await old.writeReplicated(key, "1");
+  await old.killAll();
+  await runAt(next, "promote", "--force", "--yes");
+  const successor = await getFullName(next);
+  await runAt(next, "backup", "archive");
+  await expectRefusal(other, `taken over by ${successor}`, "promote", "--yes");
+
+  editConfig(old, (yaml) => `${yaml}\nstandby: { of: ${successor} }\n`);
+  expect(await runAt(old, "up", "--dry-run", "--replace-data")).toMatch(/took up to 2 writes after .* lacks/);
 });

@@ -12,16 +12,9 @@ import type { Context } from "../../../engine/context.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../state/state-records.ts";
 import { TAKEOVER_CHECK_RECORD, TAKEOVER_CLAIM_RECORD } from "../../../state/takeover-records.ts";
 import { formatOriginName } from "../../backup/catalog/backup-ownership.ts";
-import { readStoreHeartbeat } from "../../backup/catalog/store-heartbeat.ts";
 import type { BackupStore } from "../../backup/store/backup-store.ts";
-import {
-  getConfirmedAt,
-  isSilentSince,
-  isSuccessorRunning,
-  selectReplacement,
-  wasStoppedSince,
-} from "./takeover-decision.ts";
-import { readArchiveEndOf, readTakeovers } from "./takeover-store.ts";
+import { getConfirmedAt, isSilentSince, selectReplacement, wasStoppedSince } from "./takeover-decision.ts";
+import { readArchiveEndOf, readTakeovers, selectRunningSuccessors } from "./takeover-store.ts";
 
 /** Returns true if the cluster was stopped or silent since its last archive run. A run that is in progress decides about the silence itself. */
 export async function isInterrupted({ topology, runtime }: Context, snapshot: Snapshot): Promise<boolean> {
@@ -50,11 +43,7 @@ export async function readTakeoverCheck(
   const mayBeReplaced = wasInterrupted && current.some(({ sourceEnd }) => sourceEnd >= recordedEnd);
   const end = mayBeReplaced ? Math.max(recordedEnd, (await readArchiveEndOf(store, name)) ?? 0) : Infinity;
   const replacedBy = selectReplacement(current, end, topology.backup.archiveIntervalMs);
-  const rivals: Takeover[] = [];
-  for (const takeover of replacedBy === null ? current : []) {
-    const heartbeat = await readStoreHeartbeat(store, takeover.successorId).catch(() => null);
-    if (isSuccessorRunning(takeover, heartbeat, clock.now())) rivals.push(takeover);
-  }
+  const rivals = replacedBy === null ? await selectRunningSuccessors(store, current, clock.now()) : [];
   const requests = 1 + takeovers.length + problems.length + current.length;
   return { at: clock.now(), replacedBy, rivals, problems, requests };
 }

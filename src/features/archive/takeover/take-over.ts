@@ -1,7 +1,12 @@
 // What a command does when this cluster takes over another one's data, or starts after another one may have taken over.
 import { describeError } from "../../../base/errors.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { getReplacement, type Takeover, type TakeoverClaim } from "../../../cluster/takeover-status.ts";
+import {
+  getReplacement,
+  hasSourceData,
+  type Takeover,
+  type TakeoverClaim,
+} from "../../../cluster/takeover-status.ts";
 import { getMinReplicasSettings } from "../../../cluster/fence-settings.ts";
 import { getBackupStoreLocation } from "../../../config/topology.ts";
 import { queryNode, type Context } from "../../../engine/context.ts";
@@ -10,7 +15,7 @@ import { AOF_ARCHIVE_POSITION_RECORD } from "../../../state/state-records.ts";
 import { TAKEOVER_CHECK_RECORD, TAKEOVER_CLAIM_RECORD } from "../../../state/takeover-records.ts";
 import { withOptionalStore } from "../../backup/store/optional-store.ts";
 import { createReplacedRefusal, isInterrupted, readTakeoverCheck } from "./check-takeovers.ts";
-import { publishClaim } from "./takeover-store.ts";
+import { deleteClaim, publishClaim } from "./takeover-store.ts";
 
 /**
  * Returns the takeover that has replaced this cluster, or null. Changes nothing. It reads the store only if the cluster was stopped
@@ -22,7 +27,7 @@ export async function findReplacement(ctx: Context): Promise<Takeover | null> {
   const hasArchive = archive !== null || (await runtime.store.read(TAKEOVER_CHECK_RECORD)) !== null;
   if (!hasArchive || (await runtime.stateDirectory.getOrigin()) === null) return null;
   const snapshot = await observeCluster(ctx);
-  if (snapshot.standby !== undefined) return null;
+  if (hasSourceData(snapshot.standbyRecord)) return null;
   const known = getReplacement(snapshot);
   if (known !== null || archive === null || !(await isInterrupted(ctx, snapshot))) return known;
   try {
@@ -70,6 +75,16 @@ export function announceClaim(ctx: Context, claim: TakeoverClaim): Promise<strin
   return withOptionalStore(ctx, claim.location, (store) => publishClaim(ctx, store, claim)).then(
     (isPublished) => (isPublished ? null : "it has no archive"),
     (error: unknown) => `the takeover could not be recorded in the store: ${describeError(error)}`,
+  );
+}
+
+/** Withdraws this cluster's takeover of `source` if it was made after `since` (Unix ms). The caller must hold the lease. */
+export async function withdrawClaim(ctx: Context, source: string, since: number): Promise<void> {
+  const claim = await ctx.runtime.store.read(TAKEOVER_CLAIM_RECORD);
+  if (claim?.source !== source || claim.at < since) return;
+  await ctx.runtime.store.write(TAKEOVER_CLAIM_RECORD, null);
+  await withOptionalStore(ctx, claim.location, (store) => deleteClaim(ctx, store, source)).catch(
+    (error: unknown) => ctx.report(`warning: ${source} still counts as replaced: ${describeError(error)}`),
   );
 }
 

@@ -73,5 +73,6 @@ it("ends a replacement on a standby, and with a later claim of the cluster itsel
   const claim = { source: takeover.successor, location: "/backups", continuedFrom: null };
   expect(getReplacement({ takeoverCheck, takeoverClaim: { ...claim, at: END - 1 } })).toBe(takeover);
   expect(getReplacement({ takeoverCheck, takeoverClaim: { ...claim, at: END } })).toBeNull();
-  expect(getReplacement({ takeoverCheck, standby: {} })).toBeNull();
+  expect(getReplacement({ takeoverCheck, standbyRecord: { phase: "converting" } })).toBe(takeover);
+  expect(getReplacement({ takeoverCheck, standbyRecord: { phase: "following" } })).toBeNull();
 });

@@ -7,15 +7,17 @@ import { parseVersionedManifest } from "../../backup/backup-manifest.ts";
 import { formatOriginName } from "../../backup/catalog/backup-ownership.ts";
 import { readManifests } from "../../backup/catalog/read-manifests.ts";
 import { isStoreOutage, type BackupStore } from "../../backup/store/backup-store.ts";
+import { readStoreHeartbeat } from "../../backup/catalog/store-heartbeat.ts";
 import { getArchiveEnd, withoutDamage, type ArchiveChain } from "../archive-chain.ts";
 import { CHAIN_MANIFEST_KIND } from "../chain-store.ts";
+import { isSuccessorRunning } from "./takeover-decision.ts";
 
 const MAX_RECORD_BYTES = 64 * 1024;
 
 /** Returns the part of a full name that comes from the cluster's ID. */
 const getSuffix = (fullName: string): string => fullName.slice(fullName.lastIndexOf("-") + 1);
 
-const getFileName = ({ source, successor }: Takeover): string =>
+const getFileName = ({ source, successor }: Pick<Takeover, "source" | "successor">): string =>
   `takeover-${getSuffix(source)}-${getSuffix(successor)}.json`;
 
 /**
@@ -41,6 +43,20 @@ export async function readTakeovers(
       result.problems.push(`${name}: ${describeError(error)}`);
     }
   return result;
+}
+
+/** Returns the takeovers whose successors are running. */
+export async function selectRunningSuccessors(
+  store: BackupStore,
+  takeovers: readonly Takeover[],
+  now: number,
+): Promise<Takeover[]> {
+  const running: Takeover[] = [];
+  for (const takeover of takeovers) {
+    const heartbeat = await readStoreHeartbeat(store, takeover.successorId).catch(() => null);
+    if (isSuccessorRunning(takeover, heartbeat, now)) running.push(takeover);
+  }
+  return running;
 }
 
 /** Returns a test for the clusters that the given one has taken over, or that have taken it over. Both take full names. */
@@ -95,4 +111,17 @@ export async function publishClaim(
   };
   await store.replace(getFileName(takeover), `${JSON.stringify(takeover)}\n`);
   return true;
+}
+
+/** Deletes the record of this cluster's takeover of `source`. */
+export async function deleteClaim(
+  { topology, runtime }: Context,
+  store: BackupStore,
+  source: string,
+): Promise<void> {
+  const successor = formatOriginName({
+    cluster: topology.name,
+    origin: await runtime.stateDirectory.getOrigin(),
+  });
+  await store.delete(getFileName({ source, successor }));
 }

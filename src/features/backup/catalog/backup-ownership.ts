@@ -83,7 +83,9 @@ export function listExpectedBackups(
  */
 export async function getClusterBackupOrigin({ runtime }: Context): Promise<BackupOrigin | null> {
   const origin = await runtime.stateDirectory.getOrigin();
-  return origin === null ? null : { id: origin.id, host: origin.host, directory: origin.directory };
+  if (origin === null) return null;
+  const { hasOwnHistory: _, ...stored } = origin;
+  return stored;
 }
 
 /** Returns true if the owner has created or imported the backup or chain, or has selected its cluster for reading. */
