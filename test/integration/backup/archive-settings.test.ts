@@ -73,7 +73,7 @@ it("leaves a backup and a chain in a newer format unchanged, and names them", as
     const manifest = JSON.parse(readFileSync(join(dir, name), "utf8"));
     writeFileSync(join(dir, name), JSON.stringify({ ...manifest, schema: 99 }));
   }
-  const names = readdirSync(dir);
+  const names = readdirSync(dir).filter((name) => !name.endsWith(".stamp"));
   const readFiles = () => names.map((name) => readFileSync(join(dir, name), "base64"));
   const expectNamed = async (file: string, code: number, ...args: string[]) => {
     const { out, err, ...result } = await runVedetteAsync(cluster.dir, ...args);
