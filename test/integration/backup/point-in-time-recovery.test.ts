@@ -569,13 +569,15 @@ describe("AOF archive", () => {
 
   it("reports a finding and an incident if no node has held the files of a long time", async () => {
     await runArchiver();
+    // A slow earlier test can have left a gap too.
+    const earlier = (await cluster.observe()).incidents?.length ?? 0;
     releaseHeldFiles();
     await systemClock.sleep(18_000); // allow-sleep: only a gap of more than 15 s and one interval is an incident
     await rewriteAll();
     const backup = { ...cluster.topology.backup, archiveIntervalMs: 1_000 };
     await archiveAof({ ...cluster.ctx, topology: { ...cluster.topology, backup } }, store, neverAborted);
     const snapshot = await cluster.observe();
-    expect(snapshot.incidents).toMatchObject([{ kind: "archive-gap" }]);
+    expect(snapshot.incidents?.slice(earlier)).toMatchObject([{ kind: "archive-gap" }]);
     expect(evaluateFindings(cluster.topology, snapshot).map(({ code }) => code)).toContain("ARCHIVE_BEHIND");
     expect(runVedetteSync(cluster.dir, "acknowledge", "--all", "--reason", "test").code).toBe(0);
     await cluster.runtime.store.write(INCIDENTS_RECORD, null);

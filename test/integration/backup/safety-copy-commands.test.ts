@@ -37,6 +37,11 @@ const getFixture = useSharedFixture(
       );
     };
     await waitFor("the replica to finish its AOF rewrite", hasRewritten, WAIT_OPTIONS);
+    // Until the node's script has seen that, its copy would count as incomplete.
+    const stateFile = join(cluster.topology.redis.nodes[1]!.dataDir, "vedette-aof-state");
+    const isCurrent = async () =>
+      existsSync(stateFile) && readFileSync(stateFile, "utf8").startsWith("current");
+    await waitFor("the replica to record its AOF as current", isCurrent, WAIT_OPTIONS);
     for (const key of KEYS) await cluster.writeReplicated(key, `value of ${key}`);
     await cluster.kill(REPLICA);
     await cluster.start(REPLICA);
