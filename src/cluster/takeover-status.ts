@@ -78,5 +78,5 @@ export function describeTakeover({ successor, successorHost, at }: Takeover): st
 
 /** Returns the two ways forward for a replaced cluster. */
 export function adviseOnReplacement({ successor }: Takeover): Advice {
-  return advise`point the applications to ${successor}. To make this cluster its standby, set ${setting("standby.of", successor)}, and run ${vedette`down`} and ${vedette`up --replace-data`}. To use this cluster instead, without the writes that ${successor} has taken, stop that one and run ${vedette`promote --force`} here`;
+  return advise`point the applications to ${successor}. To make this cluster its standby, set ${setting("standby.of", successor)} (with encrypted backups, also ${setting("backup.identityFile")}), and run ${vedette`down`} and ${vedette`up --replace-data`}. To use this cluster instead, without the writes that ${successor} has taken, stop that one and run ${vedette`promote --force`} here`;
 }

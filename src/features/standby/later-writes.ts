@@ -1,5 +1,7 @@
 import { text } from "node:stream/consumers";
 import { describeError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { formatUtcTime, pluralize } from "../../base/units.ts";
 import { getDirectiveValue, type RedisNode } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
@@ -39,15 +41,16 @@ async function describeLaterWrites(ctx: Context): Promise<string | null> {
   const period = `after ${formatUtcTime(from)}, which ${takeover.successor} lacks`;
   const id = findPreviousMaster(topology, await observeCluster(ctx), await runtime.nodeRecords.read());
   const master = topology.redis.nodes.find((node) => node.id === id);
+  const search = `${formatAdvice(vedette`backup list`)} then shows`;
   try {
     if (master === undefined) throw new Error("its last master is unknown");
     const { count, lastAt, isComplete } = await countWritesSince(ctx, master, from);
-    if (count === 0 && isComplete) return `It took no write ${period}.`;
+    if (count === 0 && isComplete) return `${takeover.successor} has all of its writes.`;
     if (count === 0) throw new Error(`${master.id} has rewritten its AOF since`);
     const writes = `${isComplete ? "up to" : "at least"} ${pluralize(count, "write")}`;
-    return `It took ${writes} ${period}, the last one at ${formatUtcTime(lastAt)}. They stay in the safety copy of ${master.id}.`;
+    return `It took ${writes} ${period}, the last one at ${formatUtcTime(lastAt)}. They stay in the safety copy of ${master.id}, which ${search}.`;
   } catch (error) {
-    return `It may have taken writes ${period}, but ${describeError(error)}. They stay in the safety copies.`;
+    return `It may have taken writes ${period}, but ${describeError(error)}. They stay in the safety copies, which ${search}.`;
   }
 }
 
