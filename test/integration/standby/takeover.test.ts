@@ -109,7 +109,7 @@ it("fences a site that returns after a power cut, keeps it fenced, and names its
   expect(await tryWrite(old)).toBe("OK");
   await runAt(old, "backup", "archive");
   expect(await listCodes(old)).toEqual([]);
-  await expectRefusal(next, await getFullName(old), "up");
+  expect((await runVedetteAsync(next.dir, "up", "--yes")).err).toContain("has all of its writes");
 });
 
 it("refuses to start a stopped site after a promotion, until the operator overrides that", async () => {
