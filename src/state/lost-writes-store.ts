@@ -104,18 +104,31 @@ export function saveLostWrites(store: ClusterStore, entry: LostWrites): Promise<
   return store.write(getEntryRecord(entry), entry);
 }
 
-/** Stores the key digests of a lost-writes entry. */
+/** Stores the key digests of a lost-writes entry. The revision is stored next to them, under a name that no key has. */
 export function saveKeyDigests(
   store: ClusterStore,
   entry: LostWritesRef,
   digests: KeyDigests,
+  revision?: number,
 ): Promise<void> {
-  return store.write(getKeyDigestsRecord(entry), digests);
+  return store.write(
+    getKeyDigestsRecord(entry),
+    revision === undefined ? digests : { ...digests, revision: String(revision) },
+  );
 }
 
 /** Returns the key digests of a lost-writes entry, or an empty object if none were recorded. */
 export async function readKeyDigests(store: ClusterStore, entry: LostWritesRef): Promise<KeyDigests> {
-  return (await store.read(getKeyDigestsRecord(entry))) ?? {};
+  return (await readKeyDigestsWithRevision(store, entry)).digests;
+}
+
+/** Like `readKeyDigests`, with the revision, which is 0 if they were saved without one. */
+export async function readKeyDigestsWithRevision(
+  store: ClusterStore,
+  entry: LostWritesRef,
+): Promise<{ digests: KeyDigests; revision: number }> {
+  const { revision, ...digests } = (await store.read(getKeyDigestsRecord(entry))) ?? {};
+  return { digests, revision: Number(revision ?? 0) };
 }
 
 /**

@@ -142,6 +142,12 @@ describe.runIf(BUCKET !== null)("a standby from vedette up, with TLS and an encr
 
   it("loses no write in a planned move", () => move(first, second));
 
+  it("refuses to start the nodes of the old site", async () => {
+    await expect(first.vedette("up")).rejects.toThrow("took over this cluster's data");
+    expect(await first.kubectl("get", "pods", "-o", "name")).not.toContain("cache-redis");
+    await first.vedette("down");
+  });
+
   it("stays promoted after up with the unchanged file, and on new volumes", async () => {
     await second.vedette("up");
     const replica = (await second.getMaster()) === "redis-0" ? "redis-1" : "redis-0";
@@ -164,6 +170,16 @@ describe.runIf(BUCKET !== null)("a standby from vedette up, with TLS and an encr
     await waitForReads(first, true, count);
     expect(await first.kubectl("exec", "cache-redis-0", "--", "ls", "/data/held/copies")).not.toBe("");
     await move(second, first);
+  });
+
+  it("starts its nodes after a stop, and lets the operator override a takeover", async () => {
+    await first.vedette("down");
+    await first.vedette("up");
+    await expect(second.vedette("up")).rejects.toThrow("promote --force");
+    await second.vedette("promote", "--force", "--yes");
+    await second.vedette("up");
+    expect(await second.vedette("connect-master", "--", "SET", "override", "1")).toBe("OK");
+    await second.vedette("down");
   });
 
   it("follows its first source again", async () => {

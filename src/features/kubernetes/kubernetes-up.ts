@@ -45,6 +45,7 @@ import {
 import { createReplacementPrompt } from "../standby/plan-standby-up.ts";
 import { createUpPrompt } from "../lifecycle/up.ts";
 import { assertChangedDefaultsChosen } from "../../config/changed-defaults.ts";
+import { assertStoppedPodsNotReplaced } from "./replaced-release.ts";
 
 /** The context of an operation that runs outside Kubernetes and reaches the cluster only through kubectl. */
 export type KubectlContext = Pick<Context, "topology" | "report">;
@@ -145,6 +146,8 @@ async function startOnKubernetes(
   const objects = await renderDeployableObjects(topology, report);
   for (const warning of await listDeploymentWarnings(topology)) report(`warning: ${warning}`);
   await onChecked?.();
+  if (images?.podCount === 0 && standby === null && topology.backup.pointInTime)
+    await assertStoppedPodsNotReplaced(topology, objects, report);
   await prepareImageUpgrade({ topology, report }, images, { isRollback, hasMaster: standby === null });
   if (evictsKeys && pods > 0) await applyMemorySettings({ topology, report });
   // All pods terminate at once, and a removed master waits only a minute for the first node to restart and resync.

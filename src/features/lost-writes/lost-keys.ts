@@ -7,7 +7,7 @@ import { readKeyDigests, readLostWrites, UNTRACKED } from "../../state/lost-writ
 import type { LostKeys } from "../restore/keys/compare-keys.ts";
 import { fetchKeyStates, ABSENT, parseKeyId } from "./key-states.ts";
 import { listKeys } from "./replay-decision.ts";
-import { BEING_REPLAYED } from "./replay-lost-writes.ts";
+import { BEING_REPLAYED } from "./replay-progress.ts";
 import { groupIntoReplayUnits, readLostWriteCommands } from "./stored-commands.ts";
 
 /** The recorded states that do not show that a missing key has been deleted. */

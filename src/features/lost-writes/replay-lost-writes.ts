@@ -13,13 +13,7 @@ import {
 import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
-import {
-  readKeyDigests,
-  saveKeyDigests,
-  UNTRACKED,
-  type KeyDigests,
-  type LostWrites,
-} from "../../state/lost-writes-store.ts";
+import { UNTRACKED, type KeyDigests, type LostWrites } from "../../state/lost-writes-store.ts";
 import { readFailoverLog } from "../../state/failover-log.ts";
 import { markIncidentReplayed } from "../../state/incident-record.ts";
 import { PrefixCounter, type PrefixCount } from "../restore/keys/key-prefixes.ts";
@@ -47,6 +41,7 @@ import {
   groupIntoReplayUnits,
   type ReplayUnit,
 } from "./stored-commands.ts";
+import { BEING_REPLAYED, readReplayStates, saveReplayStates } from "./replay-progress.ts";
 
 /**
  * Limits on one replay batch, which blocks the server while it runs: the number of writes or transactions,
@@ -57,9 +52,6 @@ const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 /** The number of keys whose digests one transaction may compute. Each can block the server for a few milliseconds. */
 const MAX_DIGESTS_PER_TRANSACTION = 100;
 const REPLAY_TIMEOUT_MS = 120_000;
-
-/** Replaces the recorded state of a key while a replay may be writing it. It equals no state. */
-export const BEING_REPLAYED = "being replayed";
 
 const REPLAY_ACTION = "replaying lost writes";
 
@@ -161,7 +153,7 @@ async function previewReplay(
   entry: LostWrites,
 ): Promise<LostWritesReplayResult> {
   return withNodeConnection(ctx, master, async (redis) => {
-    const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
+    const recordedStates = await readReplayStates(ctx, entry);
     const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
     const findProblem = (key: string) => compareKeyState(recordedStates[key], currentStates.get(key));
     const skippedScopes = new Set<string>();
@@ -182,9 +174,9 @@ async function previewReplay(
 async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Promise<LostWritesReplayResult> {
   const { store } = ctx.runtime;
   return withNodeConnection(ctx, master, async (redis) => {
-    const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
+    const recordedStates = await readReplayStates(ctx, entry);
     const replaceStates = (keys: Iterable<string>, state: string | null) =>
-      saveKeyDigests(store, entry, {
+      saveReplayStates(ctx, entry, {
         ...recordedStates,
         ...Object.fromEntries([...keys].map((key) => [key, state])),
       });

@@ -14,19 +14,19 @@ import { reclaimOperation, type ReclaimResult } from "./reclaim.ts";
 export async function runPromoteCommand(invocation: Invocation): Promise<number> {
   const opened = openContext(invocation.io, invocation.options);
   const { runtime } = opened;
-  const ctx = isKubernetesRuntime(runtime) ? await excludeUnavailablePods(opened, runtime.pods) : opened;
   const request = { force: invocation.options.force === true };
-  const takeover = await findReplacement(ctx);
+  const takeover = await findReplacement(opened);
   if (takeover !== null)
     return runOperationInCli(
       invocation,
-      ctx,
+      opened,
       reclaimOperation,
       { ...request, takeover },
       {
-        result: (result) => renderReclaim(ctx.topology.name, result),
+        result: (result) => renderReclaim(opened.topology.name, result),
       },
     );
+  const ctx = isKubernetesRuntime(runtime) ? await excludeUnavailablePods(opened, runtime.pods) : opened;
   return runOperationInCli(invocation, ctx, promoteOperation, request, {
     result: (result) => renderPromotion(ctx.topology.name, result),
   });

@@ -21,13 +21,17 @@ export interface ReclaimResult {
 }
 
 /** Makes a replaced cluster the writable one again, with the data that it has. Its successor then counts as replaced. */
-export const reclaimOperation: Operation<{ takeover: Takeover; force: boolean }, object, ReclaimResult> = {
+export const reclaimOperation: Operation<
+  { takeover: Takeover; force: boolean },
+  { replacedBy: Takeover },
+  ReclaimResult
+> = {
   propose: async (ctx, { takeover, force }) => {
     const { name } = ctx.topology;
     if (!force) throw createReplacedRefusal(`promoting ${name}`, takeover);
     await assertHostsAvailable(ctx, `promoting ${name}`);
     const text = `${describeTakeover(takeover)}. ${name} lacks the writes that it has taken since. Let ${name} accept writes again?`;
-    return { plan: {}, question: { text, answer: "name" } };
+    return { plan: { replacedBy: takeover }, question: { text, answer: "name" } };
   },
   run: (ctx, { takeover: { successor: source } }) =>
     withLease(ctx, "promote", "change", async (lease) => {

@@ -60,7 +60,7 @@ export async function claimDataSet(
   await runtime.store.write(TAKEOVER_CLAIM_RECORD, claim);
   for (const node of replacedBy === null ? [] : topology.redis.nodes) {
     if (snapshot.excludedNodes?.has(node.id) === true) continue;
-    await runtime.holds.keepFence(node.id, false);
+    await runtime.holds.keepFence(node.id, false).catch(() => {}); // the supervisor repeats it, as for a pod that is missing
     // The supervisor lifts a master's fence, because that needs the Sentinels' confirmation.
     if (
       snapshot.nodes.some((each) => each.node === node.id && each.state === "up" && each.role === "replica")
