@@ -38,6 +38,8 @@ export function ignoreBackupsInGit(dir: string): void {
     "/cluster-*.heartbeat",
     "/credentials-*.json",
     "/cleaned-*.json",
+    "/takeover-*.json",
+    "/writer-*.stamp",
     "/.tmp-*",
   ]);
 }

@@ -113,7 +113,7 @@ describe.runIf(process.getuid?.() === ROOT)(
         mkdirSync(join(dir, ".vedette", "owned"), { recursive: true, mode: 0o700 });
         for (const path of [".vedette", ".vedette/owned"]) chownSync(join(dir, path), OWNER, OWNER);
         const terminal = openCli(`clean ${redirection}; echo "code=$?"`);
-        await terminal.typeAfter("Type the cluster name", "wrong\r");
+        await terminal.typeAfter("(owned) to continue", "wrong\r");
         expect(await terminal.readAll()).toMatch(/nothing was changed.*code=1/s);
       });
 
