@@ -17,6 +17,7 @@ import {
 } from "../../../config/topology.ts";
 import { isInternalClientName } from "../../../config/client-names.ts";
 import { readReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
+import { SWITCHOVER_RECORD } from "../../../state/switchover-record.ts";
 import { withScratchServer } from "../../backup/verification/scratch-server.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { NO_COMMAND, parseClientList, parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
@@ -111,12 +112,18 @@ export async function preflightUpgrade(
   to: Release,
   accepted: readonly string[],
 ): Promise<PreflightReport> {
-  const { source, clients } = await withNodeConnection(
+  // An interrupted upgrade can have left the temporary settings of its switchover. The record goes once they are restored.
+  const changed = (await ctx.runtime.store.read(SWITCHOVER_RECORD))?.changed ?? [];
+  const { source: live, clients } = await withNodeConnection(
     ctx,
     master,
     inspectSource,
     stretchTimeout(SLOW_QUERY_TIMEOUT_MS),
   );
+  const settings = new Map(live.settings);
+  for (const { node, name, previous, temporary } of changed)
+    if (node === master && temporary.includes(settings.get(name) ?? "")) settings.set(name, previous);
+  const source = { ...live, settings };
   const { nodes } = ctx.topology.redis;
   // On failure, report the settings as unknown: this check must not block a rollback.
   const next = await inspectNextStart(ctx, nodes.find(({ id }) => id === master) ?? nodes[0]).catch(
