@@ -35,7 +35,7 @@ export async function assertStoppedPodsNotReplaced(
     () => {},
     async () => {},
   );
-  const { stdout } = await tryRunInSupervisorPod(
+  const { stdout, stderr } = await tryRunInSupervisorPod(
     topology,
     action,
     "promote",
@@ -45,4 +45,6 @@ export async function assertStoppedPodsNotReplaced(
   );
   const plan = reclaimPlanSchema.safeParse(tryParseJson(stdout)).data;
   if (plan !== undefined) throw createReplacedRefusal(action, plan.replacedBy);
+  // An unreachable store does not block the start, but the operator must learn that the check had no answer.
+  for (const warning of stderr.match(/warning: .*/g) ?? []) report(warning);
 }

@@ -15,7 +15,8 @@ export async function runPromoteCommand(invocation: Invocation): Promise<number>
   const opened = openContext(invocation.io, invocation.options);
   const { runtime } = opened;
   const request = { force: invocation.options.force === true };
-  const takeover = await findReplacement(opened);
+  // A store that cannot be read is reported with --json too.
+  const takeover = await findReplacement({ ...opened, report: (line) => invocation.io.log(line) });
   if (takeover !== null)
     return runOperationInCli(
       invocation,
