@@ -37,11 +37,13 @@ async function describeLaterWrites(ctx: Context): Promise<string | null> {
   const takeover = await findReplacement(ctx);
   if (takeover === null) return null;
   const { topology, runtime } = ctx;
-  const from = takeover.continuedFrom ?? takeover.sourceEnd;
+  const search = `${formatAdvice(vedette`backup list`)} then shows`;
+  const from = takeover.continuedFrom;
+  if (from === null)
+    return `It is unknown which of its writes ${takeover.successor} lacks. They stay in the safety copies, which ${search}.`;
   const period = `after ${formatUtcTime(from)}, which ${takeover.successor} lacks`;
   const id = findPreviousMaster(topology, await observeCluster(ctx), await runtime.nodeRecords.read());
   const master = topology.redis.nodes.find((node) => node.id === id);
-  const search = `${formatAdvice(vedette`backup list`)} then shows`;
   try {
     if (master === undefined) throw new Error("its last master is unknown");
     const { count, lastAt, isComplete } = await countWritesSince(ctx, master, from);

@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
+import { systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { formatOriginName } from "../../../src/features/backup/catalog/backup-ownership.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
@@ -109,13 +110,19 @@ it("fences a site that returns after a power cut, keeps it fenced, and names its
   expect(await tryWrite(old)).toBe("OK");
   await runAt(old, "backup", "archive");
   expect(await listCodes(old)).toEqual([]);
-  expect((await runVedetteAsync(next.dir, "up", "--yes")).err).toContain("has all of its writes");
+  const { code, err } = await runVedetteAsync(next.dir, "up", "--yes");
+  expect([code, err]).toEqual([
+    2,
+    expect.stringContaining(`${await getFullName(old)} has all of its writes`),
+  ]);
 });
 
 it("refuses to start a stopped site after a promotion, until the operator overrides that", async () => {
   const [, old, next] = await startPair();
   await runAt(old, "down");
   await runAt(next, "promote", "--yes");
+  await callMaster(next, "SET", "only-here", "1");
+  await systemClock.sleep(2_000); // allow-sleep: the AOF's timestamps have a resolution of one second
   await runAt(next, "backup", "archive");
   const successor = await getFullName(next);
   for (const args of [
@@ -133,6 +140,12 @@ it("refuses to start a stopped site after a promotion, until the operator overri
   await runAt(old, "promote", "--force", "--yes");
   await runAt(old, "up");
   expect(await tryWrite(old)).toBe("OK");
+  expect(await callMaster(old, "GET", "only-here")).toBeNull();
+  // Its file still names the old site as its source, so `up` offers a conversion.
+  const { code, err } = await runVedetteAsync(next.dir, "up");
+  const loss = `It is unknown which of its writes ${await getFullName(old)} lacks`;
+  expect([code, err]).toEqual([2, expect.stringContaining(loss)]);
+  editConfig(next, (yaml) => yaml.replace(/^standby: .*$/m, ""));
   await expectRefusal(next, await getFullName(old), "up");
 });
 
@@ -247,4 +260,18 @@ it("refuses to promote a second standby, and counts the writes of a stopped site
 
   editConfig(old, (yaml) => `${yaml}\nstandby: { of: ${successor} }\n`);
   expect(await runAt(old, "up", "--dry-run", "--replace-data")).toMatch(/took up to 2 writes after .* lacks/);
+});
+
+it("warns if the takeover records cannot be read", async () => {
+  const { cluster, store } = await SourceSite.start({ replicas: 1 });
+  await runAt(cluster, "down");
+  rmSync(store, { recursive: true });
+  writeFileSync(store, "");
+  const warning = /warning: it is unknown whether another cluster has replaced this one/;
+  const { out, err } = await runVedetteAsync(cluster.dir, "up", "--dry-run");
+  expect(`${out}\n${err}`).toMatch(warning);
+  // On Kubernetes, `up` runs this command in the supervisor's pod, and repeats its warnings.
+  expect((await runVedetteAsync(cluster.dir, "promote", "--force", "--dry-run", "--json")).err).toMatch(
+    warning,
+  );
 });
