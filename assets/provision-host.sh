@@ -184,6 +184,8 @@ print_boot_port() {
 
 print_group() { ! getent group "$1" >/dev/null || echo "group $1"; }
 
+print_absent_module() { [ -f "$1" ] || echo "absent-module $1"; }
+
 # print_redis DIRECTORY ENGINE: prints the version of the server in DIRECTORY or on PATH, or else the one that apt
 # offers. DIRECTORY may be empty. The engine `redis` also accepts an installed Valkey.
 print_redis() {

@@ -57,6 +57,7 @@ imagePullSecrets: []
 size: dev
 
 # -- Any other settings of `vedette.yaml`, such as `{ durability: confirmed, redis: { config: { maxmemory: 2gb } } }`.
+# `redis.modules` loads modules of the Redis 8 image, such as `[json, search]`.
 # `security.users` adds ACL users, each with `rules` and a `passwordSecret`: an existing Secret with the key `password`.
 # The supervisor creates a backup every night, unless you set `backup.schedule: off` or `profile: cache`.
 config: {}

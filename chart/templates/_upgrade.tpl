@@ -1,6 +1,6 @@
 {{/*
 Returns the changes to an existing cluster that cannot work, as a JSON list of messages. These checks need `lookup`, so they
-do not run for `helm rollback`, `helm template` or Argo CD. Except for the name, the defaults and the durability, they only refuse earlier: without them,
+do not run for `helm rollback`, `helm template` or Argo CD. Except for the name, the defaults, the durability and the modules, they only refuse earlier: without them,
 the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peers.ts, assets/lib/pod-termination.sh).
 */}}
 {{- define "vedette.upgradeErrors" -}}
@@ -100,6 +100,14 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $durability := include "vedette.durability" . }}
 {{- if lt (get $ranks $durability | int) (get $ranks $applied | int) }}
 {{- $errors = append $errors (printf "config.durability: the durability would drop from %s to %s, so a failover could lose more writes. Restore that value, the profile or replica.replicas. To accept the risk, first run `kubectl -n %s annotate configmap %s-topology vedette.io/durability-`" $applied $durability $namespace $name) }}
+{{- end }}
+
+{{- /* An operator removes the annotation to accept the removal. This rule follows src/cluster/module-change.ts. */}}
+{{- $modules := include "vedette.modules" . | splitList "," }}
+{{- range dig "metadata" "annotations" "vedette.io/modules" "" $configMap | splitList "," | compact }}
+{{- if not (has . $modules) }}
+{{- $errors = append $errors (printf "config.redis.modules: the nodes would no longer load %s, and a node cannot start while its files have a key, an index or a command of a missing module. Restore that value. To remove the module, delete those keys and indexes, run BGREWRITEAOF on every node, and then run `kubectl -n %s annotate configmap %s-topology vedette.io/modules-`" . $namespace $name) }}
+{{- end }}
 {{- end }}
 
 {{- if $deployed }}
@@ -231,6 +239,12 @@ size, config.profile or config.redis: the new maxmemory or maxmemory-policy coul
 {{- $isFenced := and $minReplicas (dig "min-replicas-max-lag" 10 $directives | int) }}
 {{- $level := $config.durability | default "async" }}
 {{- if and (eq $level "async") $isFenced }}fenced{{ else }}{{ $level }}{{ end }}
+{{- end }}
+
+{{/* The value of `redis.modules`, separated by commas. */}}
+{{- define "vedette.modules" -}}
+{{- $redis := (include "vedette.configFile" . | fromYaml).redis | default dict }}
+{{- $redis.modules | default list | join "," }}
 {{- end }}
 
 {{/* The user ID that a pod spec sets for its Redis container, or 0 if it sets none. A service mesh may inject other containers. */}}

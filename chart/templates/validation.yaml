@@ -271,6 +271,11 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- $errors = append $errors (printf "image.tag: Vedette requires Redis 7.0 or later, but the tag is %s" .Values.image.tag) }}
 {{- end }}
 
+{{- /* This rule follows checkServerHasModules in src/config/rules/module-rules.ts. */}}
+{{- if and (include "vedette.modules" .) (or (ne .Values.engine "redis") (regexMatch `(^|/)redis:[1-7]([.@-]|$)` (include "vedette.serverImage" .))) }}
+{{- $errors = append $errors (printf "config.redis.modules: the image %s does not contain the modules of Redis 8. Use an official image of Redis 8, or remove this value and load other modules with config.redis.config.loadmodule" (include "vedette.serverImage" .)) }}
+{{- end }}
+
 {{- $errors = concat $errors (include "vedette.upgradeErrors" . | fromJsonArray) }}
 
 {{- if $errors }}

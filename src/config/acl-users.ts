@@ -1,3 +1,5 @@
+import { addModuleRules, type BundledModule } from "./bundled-modules.ts";
+
 /**
  * The ACL users that connect to nodes and Sentinels with `security.auth: acl`. The application's user name is
  * configurable.
@@ -27,10 +29,9 @@ export interface ApplicationAcl {
 /**
  * The ACL categories of commands that act only on the caller's own keys, channels or connection.
  *
- * This is an allowlist, so other current and future commands are denied. That includes module commands:
- * RediSearch, for example, returns data from all keys regardless of the caller's key patterns. Categories are
- * used instead of command names because an older server refuses to start with an unknown name, while a newer
- * one adds commands such as HEXPIRE.
+ * This is an allowlist, so other current and future commands are denied. That includes the commands of modules
+ * that `redis.modules` does not name. Categories are used instead of command names because an older server
+ * refuses to start with an unknown name, while a newer one adds commands such as HEXPIRE.
  */
 const DATA_RULES = [
   "+@keyspace",
@@ -107,6 +108,31 @@ export const DEFAULT_APPLICATION_ACL: ApplicationAcl = {
  * can add a command without repeating the others.
  */
 export const DEFAULT_COMMANDS_RULE = "+@default";
+
+/**
+ * Returns the rules that `+@default` stands for.
+ * @param hasAllKeys true if the user may access every key
+ */
+export function listDefaultCommands(modules: readonly BundledModule[], hasAllKeys: boolean): string[] {
+  return addModuleRules(DEFAULT_APPLICATION_ACL.commands, modules, hasAllKeys);
+}
+
+/** Replaces `+@default` in a user's ACL rules. */
+export function expandDefaultRule(
+  rules: readonly string[],
+  modules: readonly BundledModule[],
+  hasAllKeys = grantsAllKeys(rules),
+): string[] {
+  return rules.flatMap((rule) =>
+    rule.toLowerCase() === DEFAULT_COMMANDS_RULE ? listDefaultCommands(modules, hasAllKeys) : [rule],
+  );
+}
+
+/** Returns true if ACL rules certainly allow every key. A selector has key patterns of its own. */
+function grantsAllKeys(rules: readonly string[]): boolean {
+  const last = rules.findLast((rule) => /^(?:reset(?:keys)?|allkeys|(?:%RW)?~\*)$/i.test(rule)) ?? "reset";
+  return !/^reset/i.test(last) && !rules.some((rule) => rule.startsWith("("));
+}
 
 /** Returns the name of an ACL user on the servers. Only the application's name is configurable. */
 export function getAclUserName(user: AclUser, application: ApplicationAcl): string {

@@ -1,4 +1,5 @@
-import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, SENTINEL_CLIENT_RULES } from "./acl-users.ts";
+import { expandDefaultRule, SENTINEL_CLIENT_RULES } from "./acl-users.ts";
+import type { BundledModule } from "./bundled-modules.ts";
 import type { DirectiveLayer } from "./directive-layers.ts";
 import type { AdditionalUser } from "./settings/security-settings.ts";
 import type { ClusterNode, Directive, RedisNode } from "./topology.ts";
@@ -9,19 +10,18 @@ import type { ClusterNode, Directive, RedisNode } from "./topology.ts";
 const AUTHENTICATION_RULE = /^(?:on|off|nopass|resetpass|reset|[#!][\da-f]{64})$/i;
 
 /** Replaces `+@default` in the users of a data node with the application's default commands. */
-export function expandDefaultCommands(layer: DirectiveLayer): void {
+export function expandDefaultCommands(layer: DirectiveLayer, modules: readonly BundledModule[]): void {
   const users = layer.get("user");
   if (users === undefined) return;
-  layer.set("user", { ...users, lines: users.lines.map((args) => args.flatMap(expandRule)) });
-}
-
-function expandRule(rule: string): string[] {
-  return rule.toLowerCase() === DEFAULT_COMMANDS_RULE ? DEFAULT_APPLICATION_ACL.commands : [rule];
+  layer.set("user", { ...users, lines: users.lines.map((args) => expandDefaultRule(args, modules)) });
 }
 
 /** Returns the data nodes' `user` directive for a user from `security.users`, without its password. */
-export function toUserDirective({ name, rules, rulesOrigin }: AdditionalUser): Directive {
-  const args = [name, "on", ...rules.flatMap(expandRule)];
+export function toUserDirective(
+  { name, rules, rulesOrigin }: AdditionalUser,
+  modules: readonly BundledModule[],
+): Directive {
+  const args = [name, "on", ...expandDefaultRule(rules, modules)];
   return { name: "user", args, origin: rulesOrigin, needsPassword: true };
 }
 

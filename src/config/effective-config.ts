@@ -80,7 +80,7 @@ function listSettingRows({
   };
   return [
     ...ROOT_SECTION.toRows({ ...topology, ...runtimeSections[topology.runtime] }, ""),
-    ...REDIS_SECTION.toRows({ replicas: redis.nodes.length - 1 }, "redis"),
+    ...REDIS_SECTION.toRows({ replicas: redis.nodes.length - 1, modules: topology.bundledModules }, "redis"),
     ...SENTINEL_SECTION.toRows({ ...timing, count: nodes.length }, "sentinel"),
   ];
 }

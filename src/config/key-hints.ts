@@ -7,6 +7,7 @@ const PASSWORD_HINT = advise`set ${setting("security.auth")}, and for your own p
 /** What to use instead of a commonly mistaken key, by dotted key. */
 export const KEY_HINTS: Readonly<Record<string, Remedy>> = {
   replicas: advise`set ${setting("redis.replicas")}`,
+  modules: advise`set ${setting("redis.modules")}`,
   port: advise`set ${setting("redis.port")}`,
   sentinels: advise`set ${setting("sentinel.count")}`,
   quorum: advise`set ${setting("sentinel.quorum")}`,

@@ -20,6 +20,7 @@ import {
 import {
   getMajority,
   usesBridgeNetwork,
+  type Directive,
   type RedisNode,
   type ResolvedTopology,
   type RuntimeKind,
@@ -64,6 +65,9 @@ import { ROOT_SECTION, RUNTIME_KINDS, type ClusterSettings } from "./settings/cl
 import { addDiscoveryUsers, expandDefaultCommands, toUserDirective } from "./additional-users.ts";
 import { getServerDir } from "./server-user.ts";
 import { getDefaultDurability, type Durability } from "./settings/durability.ts";
+import { expandDefaultRule } from "./acl-users.ts";
+import { listLoadedModules, MODULES_KEY } from "./bundled-modules.ts";
+import { getModuleFile } from "./module-files.ts";
 
 /**
  * Resolves the contents of a configuration file into a topology by applying defaults, sizes, profiles, units
@@ -182,7 +186,11 @@ class TopologyResolver {
   }
 
   resolve(): ResolvedTopology {
-    const { security, ...settings } = this.#settings;
+    const settings = this.#settings;
+    const { modules } = this.#redis;
+    const { application } = settings.security;
+    const commands = expandDefaultRule(application.commands, modules, application.keys.includes("*"));
+    const security = { ...settings.security, application: { ...application, commands } };
     const nodes = this.#resolveNodes();
     // A `min-replicas-*` directive of 0 in the file gives up the default fence.
     const isUnfenced = nodes.redis.nodes.some(
@@ -219,6 +227,7 @@ class TopologyResolver {
       proxy: settings.proxy,
       console: settings.console,
       monitoring: settings.monitoring,
+      bundledModules: modules,
       ...nodes,
       security: CONVENTIONS[settings.runtime].resolveSecurity(security, this.#stateDir, settings),
       supervisor: settings.supervisor,
@@ -259,7 +268,7 @@ class TopologyResolver {
   }
 
   #resolveRedisNodes(): [RedisNode, ...RedisNode[]] {
-    const { replicas, nodes: overrides } = this.#redis;
+    const { replicas, modules, nodes: overrides } = this.#redis;
     const common = [
       ...listBuiltInRedisLayers(
         this.#settings,
@@ -282,7 +291,7 @@ class TopologyResolver {
       capReplicationBacklog(layer);
       thinSavePoints(layer);
       limitReplySize(layer);
-      expandDefaultCommands(layer);
+      expandDefaultCommands(layer, modules);
       const hidden = hasReplicaAnnouncedOff(layer);
       if (hidden) preventHiddenReplicaPromotion(layer, this.#sources.problems);
       return {
@@ -297,10 +306,23 @@ class TopologyResolver {
         },
         hidden,
         appendOnly: layer.get("appendonly")?.lines[0]?.[0]?.toLowerCase() === "yes",
-        directives: [...toDirectives(layer), ...this.#settings.security.users.map(toUserDirective)],
+        directives: [
+          ...this.#addModules(toDirectives(layer)),
+          ...this.#settings.security.users.map((user) => toUserDirective(user, modules)),
+        ],
       };
     });
     return requireNonEmpty(nodes);
+  }
+
+  /** Adds the modules of `redis.modules` that the directives do not load already. Other modules may depend on them. */
+  #addModules(directives: readonly Directive[]): Directive[] {
+    const loaded = listLoadedModules(directives);
+    const origin = this.#values.getFileOrigin(MODULES_KEY);
+    const added = this.#redis.modules
+      .filter((module) => !loaded.includes(module))
+      .map((module) => ({ name: "loadmodule", args: [getModuleFile(module, this.#settings)], origin }));
+    return [...added, ...directives];
   }
 
   #resolveSentinels(dataNodes: readonly RedisNode[]): Topology["sentinel"] {

@@ -6,6 +6,7 @@ import { parseSize } from "../base/units.ts";
 import type { SentinelSettings } from "./settings/node-settings.ts";
 import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 import type { Durability } from "./settings/durability.ts";
+import type { BundledModule } from "./bundled-modules.ts";
 
 /**
  * The topology: the desired state of a cluster after defaults, profiles and units have been resolved.
@@ -105,6 +106,8 @@ export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
   localHost: string | null;
   /** The port of every host's agent. Only the `hosts` runtime has agents. */
   agentPort: number;
+  /** The modules that `redis.modules` names. The data nodes have their `loadmodule` directives. */
+  bundledModules: BundledModule[];
   redis: {
     /** The data nodes. The first is the initial master; after that, Sentinel assigns the roles. */
     nodes: [RedisNode, ...RedisNode[]];

@@ -9,6 +9,7 @@ import * as failover from "./rules/failover-rules.ts";
 import * as hosts from "./rules/host-rules.ts";
 import * as kubernetes from "./rules/kubernetes-rules.ts";
 import * as logs from "./rules/log-rules.ts";
+import * as modules from "./rules/module-rules.ts";
 import type { ValidationRuleContext, ValidationRule } from "./rules/validation-rule.ts";
 import * as security from "./rules/security-rules.ts";
 import { checkStandby } from "./rules/standby-rules.ts";
@@ -76,7 +77,8 @@ const RULES: ValidationRule[] = [
   security.checkManagedTlsDirectives,
   security.checkHelloChannelAccess,
   security.checkScriptDebugAccess,
-  security.checkModuleCommandAccess,
+  modules.checkServerHasModules,
+  modules.checkModuleCommandAccess,
   auxServices.checkExposedProxyRequiresAuth,
   auxServices.checkExposedMetricsRequireAuth,
   auxServices.checkServiceAddressesOnHosts,

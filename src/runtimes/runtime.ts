@@ -143,6 +143,8 @@ export interface StateDirectoryBinding {
   wasStarted(): boolean;
   /** Returns the effective durability level at the last `bind`, or null if none is recorded. */
   getAppliedDurability(): Durability | null;
+  /** Returns the result of `listClusterModules` at the last `bind`. It is empty if none is recorded. */
+  getAppliedModules(): string[];
   /** Returns the result of `listProtections` at the last `bind`. It is empty if none is recorded. */
   getAppliedProtections(): string[];
   /** Returns the `DEFAULTS_VERSION` of the last `bind`, or the current one for a new cluster. */

@@ -6,6 +6,7 @@ import * as z from "zod";
 import { UsageError } from "../base/errors.ts";
 import { advise, setting, shell, vedette } from "../base/remedy.ts";
 import { getEffectiveDurability } from "../cluster/durability-change.ts";
+import { listClusterModules } from "../cluster/module-change.ts";
 import { listProtections } from "../cluster/protections.ts";
 import type { Durability } from "../config/settings/durability.ts";
 import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../config/topology.ts";
@@ -70,6 +71,8 @@ export interface StateDirMarker {
   tls?: TlsFiles | null;
   /** The result of `getEffectiveDurability`. Absent in older markers. */
   durability?: Durability;
+  /** The result of `listClusterModules`. Absent in older markers. */
+  modules?: string[];
   /** The result of `listProtections`. Absent in older markers. */
   protections?: string[];
   /** The `DEFAULTS_VERSION` with which the file was last applied. Absent in older markers. */
@@ -119,6 +122,7 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     security: formatAccessSettings(topology),
     tls: topology.security.tls && getTlsFiles(topology.security.tls, "client"),
     durability: getEffectiveDurability(topology),
+    modules: listClusterModules(topology),
     protections: listProtections(topology),
     defaults: DEFAULTS_VERSION,
   } satisfies StateDirMarker);

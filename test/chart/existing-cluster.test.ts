@@ -193,6 +193,20 @@ describe("Helm chart with an existing cluster", () => {
     await expect(renderTemplates({ config }, { existing })).resolves.not.toEqual([]);
   });
 
+  it("refuses to remove a module until the annotation is removed", async () => {
+    const withModules = (...modules: string[]) => ({ config: { redis: { modules } } });
+    const objects = await renderTemplates(withModules("json", "search"));
+    const existing = [findObject(objects, "ConfigMap", "cache-topology")];
+    await expect(renderTemplates(withModules("search"), { existing })).rejects.toThrow(
+      /no longer load json, .*annotate configmap cache-topology vedette.io\/modules-/,
+    );
+    await expect(renderTemplates(withModules("search", "bloom", "json"), { existing })).resolves.not.toEqual(
+      [],
+    );
+    delete existing[0]!.metadata.annotations?.["vedette.io/modules"];
+    await expect(renderTemplates({}, { existing })).resolves.not.toEqual([]);
+  });
+
   it("names the consent to eviction when it refuses to turn a store into a cache", async () => {
     const objects = await renderTemplates({});
     const cache = { config: { profile: "cache" } };

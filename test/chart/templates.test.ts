@@ -521,6 +521,12 @@ describe("Helm chart", () => {
       },
       /config\.redis\.config\.dir: [^]*config\.redis\.nodes: /,
     ],
+    [{ config: { redis: { modules: ["graph"] } } }, /config.redis.modules/],
+    [
+      { config: { redis: { modules: ["json"] } }, image: { tag: "7.4.2" } },
+      /modules: .*redis:7\.4\.2 does not/,
+    ],
+    [{ config: { redis: { modules: ["json"] } }, engine: "valkey" }, /modules: .*valkey.* does not/],
     [{ config: { redis: { config: { rdbcompression: "lz4" } } } }, /rdbcompression must be yes or no/],
     [
       { config: { redis: { nodes: { "redis-1": { config: { "forkless-policy": ["prefer-forkless"] } } } } } },

@@ -26,6 +26,7 @@ import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
 import type { LoggedError } from "../node-causes.ts";
 import { SERVER_USER } from "../../config/server-user.ts";
+import { adviseLoadingModule } from "../../config/bundled-modules.ts";
 
 /**
  * Returns the suggested fix for a node that exited, based on the error in its log. Returns null if the cause
@@ -112,7 +113,7 @@ function getIncompatibleDataHint({ topology }: SnapshotWithTopology, logError: L
   const restartStep = advise`then run ${APPLY_CONFIG}; the data is intact`;
   const { requires } = logError;
   if (logError.cause === "missing module")
-    return advise`load the module that provides ${requires ?? "the stored data types"} (loadmodule under ${setting("redis.config")}), ${restartStep}`;
+    return advise`load the module that provides ${requires ?? "the stored data types"} (${adviseLoadingModule(requires)}), ${restartStep}`;
   if (logError.cause === "too few databases")
     return advise`set ${setting("redis.config.databases")} back to its previous value, ${restartStep}`;
   const upgradeStep = RUNTIME_TRAITS[topology.runtime].usesImages

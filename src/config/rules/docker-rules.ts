@@ -7,6 +7,7 @@ import {
   listConfiguredDirectives,
   type ValidationRuleContext,
 } from "./validation-rule.ts";
+import { MODULES_KEY } from "../bundled-modules.ts";
 
 /** Validation rules for clusters that run in Docker containers. */
 
@@ -99,7 +100,7 @@ const FILE_DIRECTIVES = new Set([
  */
 export function checkContainerFilePaths(topology: Topology, { oncePerKey }: ValidationRuleContext): void {
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
-    if (!FILE_DIRECTIVES.has(name === "sentinel" ? (args[0] ?? "") : name)) continue;
+    if (key === MODULES_KEY || !FILE_DIRECTIVES.has(name === "sentinel" ? (args[0] ?? "") : name)) continue;
     oncePerKey.info(key, "refers to a path inside the container, not on this host", {
       hint: advise`set ${setting("images.redis")} to an image that contains the file`,
     });

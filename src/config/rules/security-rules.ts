@@ -1,5 +1,5 @@
 import { advise, setting } from "../../base/remedy.ts";
-import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, ACL_USERS, getAclUserName } from "../acl-users.ts";
+import { DEFAULT_COMMANDS_RULE, ACL_USERS, getAclUserName } from "../acl-users.ts";
 import { listAdditionalUsers, listStaticDirectives } from "../additional-users.ts";
 import type { RuntimeKind } from "../topology.ts";
 import { listConfiguredDirectives, type ValidationRule } from "./validation-rule.ts";
@@ -100,30 +100,6 @@ function isScriptCommandAllowed(rules: readonly string[], command: `script|${str
   const relevant = new Set(["@all", "@scripting", "@slow", "script", command]);
   return rules.findLast((rule) => relevant.has(rule.slice(1).toLowerCase()))?.startsWith("+") === true;
 }
-
-/**
- * Gives advice if a module is loaded while the application has the default permissions. These do not allow
- * module commands, because their effects are unknown.
- */
-export const checkModuleCommandAccess: ValidationRule = ({ security, redis }, { problems }) => {
-  if (
-    security.auth !== "acl" ||
-    security.application.commands.join() !== DEFAULT_APPLICATION_ACL.commands.join()
-  )
-    return;
-  const loaded = redis.nodes
-    .flatMap(({ directives }) => directives)
-    .find(({ name }) => name === "loadmodule");
-  if (loaded?.origin.from !== "file") return;
-  problems.info(
-    loaded.origin.key,
-    "adds module commands that the application's ACL user is not allowed to run",
-    {
-      found: loaded.args[0],
-      hint: advise`allow the required commands, for example ${setting("security.application.commands", `["${DEFAULT_COMMANDS_RULE}", "+json.set", "+json.get"]`)}`,
-    },
-  );
-};
 
 /**
  * Reports an error if the file sets `aclfile` or defines an ACL user that Vedette manages. Redis refuses to

@@ -10,6 +10,7 @@ import type { ConfFileKind } from "../directives.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import * as shapes from "../value-schemas.ts";
 import { YAML_MAPPING_REQUIRED_ERROR, zodRequirementError } from "../value-schemas.ts";
+import { BUNDLED_MODULES, type BundledModule } from "../bundled-modules.ts";
 
 /** Returns the schema of a `config` mapping from directive names to values. */
 
@@ -88,6 +89,16 @@ const REDIS_KEYS = {
     () => shapes.pathSchema("a directory"),
     "The base directory for data; each node uses dataDir/NODE; default: in stateDir",
     (raw, path, values) => values.resolveOptionalPath(path, raw),
+  ),
+  modules: defineConfigKey(
+    () =>
+      z.array(shapes.enumSchema(BUNDLED_MODULES), zodRequirementError("be a list such as [json, search]")),
+    "The modules of Redis 8 that the nodes load and the application may use. They come from the official image or package, or from PREFIX/lib/redis/modules if binaries is PREFIX/bin. A redis.config.loadmodule with the same file name takes precedence; default: none",
+    (raw, path, values) => {
+      const named = values.resolve<BundledModule[]>(path, raw, []);
+      return BUNDLED_MODULES.filter((module) => named.includes(module));
+    },
+    (modules) => modules.join(" ") || "none",
   ),
   config: defineNullableKey(() => getDirectivesSchema("redis")),
   nodes: defineNullableKey(redisNodesSchema),

@@ -77,8 +77,8 @@ const applicationSection = defineSection(
     commands: stringListKey(
       "an ACL rule such as +@default, +sort or -script|load",
       /^[+-]@?[a-z][a-z0-9_|.-]*$/i,
-      DEFAULT_APPLICATION_ACL.commands,
-      "The ACL rules for the commands that the application may run, where +@default adds the default rules; default: data, scripting and connection commands",
+      [DEFAULT_COMMANDS_RULE],
+      "The ACL rules for the commands that the application may run, where +@default adds the default rules; default: data, scripting and connection commands, and those of redis.modules",
     ),
   },
   "The application's permissions with auth: acl",
@@ -162,18 +162,17 @@ function readSecurity(raw: unknown, _path: string, values: ConfigValueResolver):
       atKey: true,
       hint: "set auth: acl, or remove it",
     });
-  const rules = settings.application ?? DEFAULT_APPLICATION_ACL;
-  const path = join("secrets", auth === "acl" ? rules.name : "password");
+  // `resolveTopology` expands the default rule, which depends on `redis.modules`.
+  const application = settings.application ?? {
+    ...DEFAULT_APPLICATION_ACL,
+    commands: [DEFAULT_COMMANDS_RULE],
+  };
+  const path = join("secrets", auth === "acl" ? application.name : "password");
   const generated: SecretSource | null = auth === "off" ? null : { from: "generated", path };
   return {
     auth,
     password: getPasswordSource(settings) ?? generated,
-    application: {
-      ...rules,
-      commands: rules.commands.flatMap((rule) =>
-        rule.toLowerCase() === DEFAULT_COMMANDS_RULE ? DEFAULT_APPLICATION_ACL.commands : [rule],
-      ),
-    },
+    application,
     users: settings.users,
     tls: resolveTlsSettings(settings, tls === "on", problems),
   };

@@ -89,6 +89,7 @@ async function applyChangeLive(
   paused: boolean,
 ): Promise<string | null> {
   if (change.name.startsWith("user ")) return applyUserChange(ctx, node, redis, change);
+  if (change.name === "loadmodule") return "Redis loads modules only at startup";
   const lines = [...listBufferLimitResets(change), ...change.to];
   if (lines.length === 0) return "Redis cannot unset a setting at runtime";
   const value = joinDirectiveValues(change.name, lines);

@@ -6,6 +6,8 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { checkKeyFiles } from "./dry-run/check-key-files.ts";
 import { checkReceivers } from "./dry-run/check-receivers.ts";
 import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
+import { hasRemoteModules, omitBundledModules } from "./dry-run/remote-modules.ts";
+import { MODULES_KEY } from "../../config/bundled-modules.ts";
 import { createDockerValidationSandbox } from "../../runtimes/docker/container-binaries.ts";
 import { DockerEngine, resolveDockerSocket } from "../../runtimes/docker/docker-engine.ts";
 import { findWorkspaceOpener } from "../../runtimes/hosts/server-workspace.ts";
@@ -145,9 +147,14 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       },
     ];
   }
+  const tested = hasRemoteModules(topology) ? omitBundledModules(topology) : topology;
+  if (tested !== topology) {
+    const message = "was not tested on a real server, because the modules are not on this host";
+    problems.push({ ...locateKey(MODULES_KEY), level: "info", message, ...toProblemHint(null) });
+  }
   let sandbox: ConfigValidationSandbox;
   try {
-    sandbox = await openValidationSandbox(topology);
+    sandbox = await openValidationSandbox(tested);
   } catch (error) {
     if (!(error instanceof VedetteError)) throw error;
     if (error instanceof UntrustedBinariesError)
@@ -158,7 +165,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
     const message = `the configuration was not tested on a real server: ${describeError(error)}`;
     return [...problems, { ...locateKey(null), level: "info", message, ...toProblemHint(error.remedy) }];
   }
-  return [...problems, ...(await runConfigDryRun({ topology, secrets }, sandbox))];
+  return [...problems, ...(await runConfigDryRun({ topology: tested, secrets }, sandbox))];
 }
 
 function checkAdditionalPasswords(topology: Topology): readonly ConfigProblem[] {

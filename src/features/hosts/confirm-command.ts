@@ -21,6 +21,7 @@ import type { Preflight } from "./preflight.ts";
 import type { SshSession } from "./ssh-session.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { assertChangedDefaultsChosen } from "../../config/changed-defaults.ts";
+import { describeModuleRemoval, listClusterModules } from "../../cluster/module-change.ts";
 
 // A host runs a command only after the deployment. These functions obtain its questions and refusals before that.
 
@@ -99,13 +100,14 @@ export async function listDeploymentRisks(preflight: Preflight): Promise<ConfigR
   );
   // A host that missed a deployment has an older version.
   if (texts.length > 0) assertChangedDefaultsChosen(topology, Math.max(...texts.map(parseDefaultsVersion)));
-  const losses = listClusterMembers(preflight.hosts).map(({ facts }) => {
-    const deployed = parseDeployedConfig(topology.name, facts.contents["vedette.yaml"] ?? "", copies);
-    return describeDurabilityLoss(getEffectiveDurability(deployed), topology);
-  });
+  const deployed = listClusterMembers(preflight.hosts).map(({ facts }) =>
+    parseDeployedConfig(topology.name, facts.contents["vedette.yaml"] ?? "", copies),
+  );
+  const losses = deployed.map((each) => describeDurabilityLoss(getEffectiveDurability(each), topology));
   return toConfigRisks({
     eviction: await getDeploymentEvictionWarning(preflight),
     durability: losses.find((loss) => loss !== null) ?? null,
+    modules: describeModuleRemoval(deployed.flatMap(listClusterModules), topology),
   });
 }
 

@@ -7,6 +7,7 @@ import { DISTRIBUTION_UNITS, listCompetingUnits } from "./distribution-units.ts"
 import { formatCall, runHostScript } from "./host-script.ts";
 import type { SshSession } from "./ssh-session.ts";
 import { formatStateSummaryProbe, parseStateSummary } from "./state-summary.ts";
+import { findLoadedModule } from "../../config/bundled-modules.ts";
 
 /** What a host has installed and what runs on it, as the `print_*` functions in assets/provision-host.sh report it. */
 export interface HostFacts {
@@ -31,6 +32,8 @@ export interface HostFacts {
   usedUnits: string[];
   /** The units that could take one of the cluster's ports, and that are neither installed nor masked. */
   absentUnits: string[];
+  /** The files of `redis.modules` that the host's data node would load, and that do not exist. */
+  absentModules: string[];
   /** The distribution's Redis and Sentinel units that start at boot, with their configured ports. */
   bootPorts: { unit: string; port: number }[];
   /** When unattended-upgrades reboots the host, such as `02:00` or `now`. Null if it does not. */
@@ -95,6 +98,7 @@ export async function readHostFacts(session: SshSession, topology: Topology): Pr
     formatCall("print_cluster", topology.name),
     formatStateSummaryProbe(topology),
     formatCall("print_redis", topology.binaries ?? "", topology.engine),
+    ...listModuleFiles(topology, name).map((file) => formatCall("print_absent_module", file)),
     ...(topology.logs.group === null ? [] : [formatCall("print_group", topology.logs.group)]),
     ...directories.map((path) => formatCall("print_directory", path)),
     ...listHostPackages(topology, name).flatMap((each) => [
@@ -108,6 +112,12 @@ export async function readHostFacts(session: SshSession, topology: Topology): Pr
     "true",
   ]);
   return parseHostFacts(output, sentAt, Date.now());
+}
+
+function listModuleFiles({ redis, bundledModules }: Topology, hostName: string): string[] {
+  return (redis.nodes.find((node) => node.hostName === hostName)?.directives ?? [])
+    .filter((line) => bundledModules.some((module) => module === findLoadedModule(line)))
+    .flatMap(({ args }) => args.slice(0, 1));
 }
 
 /** Parses the output of the inspection, which ran between `sentAt` and `receivedAt` (Unix ms). */
@@ -133,6 +143,7 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
     packages: listValues("package"),
     usedUnits: listValues("used-unit"),
     absentUnits: listValues("absent-unit"),
+    absentModules: list("absent-module").map((file) => file.join(" ")),
     bootPorts: list("boot-port").map(([unit = "", port]) => ({ unit, port: Number(port) })),
     automaticRebootTime: getValue("automatic-reboot"),
     builds: listValues("build"),

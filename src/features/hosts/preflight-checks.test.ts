@@ -206,6 +206,12 @@ describe("checkHost", () => {
     );
   });
 
+  it("names the modules that a host lacks", () => {
+    expect(check(createHostFacts("absent-module /opt/my redis/lib/redis/modules/rejson.so"))).toEqual([
+      "host a: it lacks the modules /opt/my redis/lib/redis/modules/rejson.so",
+    ]);
+  });
+
   it("rejects a new data directory for an existing node", () => {
     expect(
       check(createHostFacts(), { target: parse("redis: { dataDir: /data }"), deployed: topology }),

@@ -1,5 +1,6 @@
 import { advise, CONFIG_FILE, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
 import { formatDuration, formatSize } from "../../base/units.ts";
+import { adviseInstallingModules } from "../../config/module-files.ts";
 import {
   isIpAddress,
   isLoopback,
@@ -112,6 +113,8 @@ function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Gener
         "rename that unit, or link its programs into /usr/local/bin, so that the package is not needed",
       ];
   yield* checkServer(topology, facts, system);
+  if (facts.absentModules.length > 0)
+    yield [`it lacks the modules ${facts.absentModules.join(", ")}`, adviseInstallingModules("hosts")];
   for (const { user, shell: loginShell } of facts.userShells)
     if (!/\/(?:nologin|false)$/.test(loginShell))
       yield [

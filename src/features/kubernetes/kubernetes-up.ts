@@ -46,6 +46,7 @@ import { createReplacementPrompt } from "../standby/plan-standby-up.ts";
 import { createUpPrompt } from "../lifecycle/up.ts";
 import { assertChangedDefaultsChosen } from "../../config/changed-defaults.ts";
 import { assertStoppedPodsNotReplaced } from "./replaced-release.ts";
+import { describeModuleRemoval, listClusterModules } from "../../cluster/module-change.ts";
 
 /** The context of an operation that runs outside Kubernetes and reaches the cluster only through kubectl. */
 export type KubectlContext = Pick<Context, "topology" | "report">;
@@ -70,6 +71,7 @@ export async function listPodConfigRisks(topology: Topology): Promise<ConfigRisk
   return toConfigRisks({
     eviction: await getPodEvictionWarning(deployed, topology),
     durability: describeDurabilityLoss(getEffectiveDurability(deployed), topology),
+    modules: describeModuleRemoval(listClusterModules(deployed), topology),
   });
 }
 
@@ -88,7 +90,7 @@ async function getPodEvictionWarning(deployed: Topology, topology: Topology): Pr
   return describeEviction(changes, parseMasterMemory(output));
 }
 
-/** Deploys the topology. Asks first if that would evict keys, lower the durability or replace the data. */
+/** Deploys the topology. Asks first if that has a risk or would replace the data. */
 export const startPodsOperation: Operation<
   RiskConsent & Pick<KubernetesStartOptions, "onChecked">,
   { evictsKeys: boolean; replacesData: boolean },

@@ -159,6 +159,7 @@ export function createStateDirectoryBinding(
     assertLogDirUsable: () => assertLogDirUsable(getLogSettingsOf(topology, "vedette"), paths),
     getAppliedProtections: () => readStateDirMarker(paths)?.protections ?? [],
     getAppliedDurability: () => readStateDirMarker(paths)?.durability ?? null,
+    getAppliedModules: () => readStateDirMarker(paths)?.modules ?? [],
 
     getAppliedDefaultsVersion,
     adviseOnChangedDefaults: () => adviseOnChangedDefaults(topology, getAppliedDefaultsVersion()),

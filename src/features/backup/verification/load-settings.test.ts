@@ -65,3 +65,12 @@ it("counts databases up to the highest one that has a key", () => {
     getRequiredDatabaseCount({}),
   ]).toEqual([16, 21, 0]);
 });
+
+it("keeps the settings of Redis 8's modules, which have no dot in their names", () => {
+  const lines = parseRedisConf("ts-retention-policy 5\nbf-error-rate 0.1\nsearch-timeout 9\ntls-port 1");
+  expect(selectDataLoadingSettings(lines).map(({ name }) => name)).toEqual([
+    "ts-retention-policy",
+    "bf-error-rate",
+    "search-timeout",
+  ]);
+});

@@ -1,3 +1,4 @@
+import { isModuleSetting } from "../../../config/bundled-modules.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 
@@ -26,9 +27,9 @@ const DEFAULT_DATABASE_COUNT = 16;
 
 /** Returns the configuration lines that affect how a server loads data. */
 export function selectDataLoadingSettings(lines: readonly ConfLine[]): ConfLine[] {
-  // A setting with a dot in its name belongs to a module, such as `search.timeout`.
-  const affectsLoading = ({ name }: ConfLine) =>
-    LOAD_SETTING_NAMES.has(name) || ENCODING_SETTING_PATTERN.test(name) || name.includes(".");
+  // A module's settings are the defaults of the keys that its commands in an AOF create.
+  const affectsLoading = (line: ConfLine) =>
+    LOAD_SETTING_NAMES.has(line.name) || ENCODING_SETTING_PATTERN.test(line.name) || isModuleSetting(line);
   return lines.filter(affectsLoading).map(({ name, args }) => ({ name, args }));
 }
 
@@ -45,7 +46,7 @@ export function selectSharedDataLoadingSettings(nodes: readonly Pick<RedisNode, 
   );
   const hasAllModules = shared.length === first.length;
   // If a module is omitted, omit the module settings too, since the server would not recognize them.
-  return hasAllModules ? shared : shared.filter(({ name }) => !name.includes("."));
+  return hasAllModules ? shared : shared.filter((line) => !isModuleSetting(line));
 }
 
 /**

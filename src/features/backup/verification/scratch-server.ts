@@ -6,6 +6,7 @@ import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollIndefinitely } from "../../../base/clock.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
+import { adviseLoadingModule } from "../../../config/bundled-modules.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import type { Context } from "../../../engine/context.ts";
 import {
@@ -207,7 +208,7 @@ function createForbiddenCommandError(action: string, command: string): VedetteEr
   return new DataLoadRejectedError(
     `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
     {
-      next: advise`check who can write to that location, then restore an earlier time or a backup (${vedette`backup list`}); if it is a module command, load the module (${setting("redis.config.loadmodule")})`,
+      next: advise`check who can write to that location, then restore an earlier time or a backup (${vedette`backup list`}); if it is a module command, load the module (${setting("redis.modules")} or ${setting("redis.config.loadmodule")})`,
     },
   );
 }
@@ -273,7 +274,7 @@ export function createScratchExitError(
     return new IncompatibleSettingsError(
       `${action}: the data requires a module (${type.moduleType}) that the nodes do not load${example}`,
       {
-        next: advise`add the module to ${setting("redis.config.loadmodule")} in ${CONFIG_FILE}, or delete its data on the source; then retry`,
+        next: advise`load the module in ${CONFIG_FILE} (${adviseLoadingModule(type.moduleType)}), or delete its data on the source; then retry`,
       },
     );
   if (/Can't load module from|FATAL CONFIG FILE ERROR/.test(output)) {

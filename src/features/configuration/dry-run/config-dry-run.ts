@@ -6,6 +6,8 @@ import { advise, setting, vedette, type Advice } from "../../../base/remedy.ts";
 import { tryParseJson } from "../../../base/file-reads.ts";
 import { formatTypoSuggestion } from "../../../base/typo-suggestions.ts";
 import { ACL_USERS, type UserPasswords } from "../../../config/acl-users.ts";
+import { MODULES_KEY } from "../../../config/bundled-modules.ts";
+import { adviseInstallingModules } from "../../../config/module-files.ts";
 import {
   describeConfigProblem,
   sortProblemsByPosition,
@@ -193,6 +195,18 @@ function toConfigProblem(topology: Topology, { setting, failure }: ConfigFailure
     return toApplicationUserProblem(file, topology, failure) ?? toServerProblem(file, failure);
   const { key, line, column, included } = directive.origin;
   const name = getDirectiveName(directive);
+  // allow-text-match: an error message of Redis
+  if (key === MODULES_KEY && /failed to load|load module|command or category/i.test(failure.message))
+    return {
+      level: "error",
+      file,
+      line,
+      column,
+      key,
+      found: formatInvalidConfigValue(topology.bundledModules.join(", ")),
+      message: describeFailure(failure),
+      ...toProblemHint(adviseInstallingModules(topology.runtime)),
+    };
   return {
     level: failure.kind === "impaired" ? "info" : "error",
     file,

@@ -5,6 +5,7 @@ import { listRedisConfLines } from "../../../render/redis/redis-conf.ts";
 import { listSentinelConfLines } from "../../../render/redis/sentinel-conf.ts";
 import { renderSecretLines } from "../../../runtimes/shared/node-config/auth-config.ts";
 import type { ClusterNode, Directive, Topology } from "../../../config/topology.ts";
+import { listLoadedModules, listModuleRules } from "../../../config/bundled-modules.ts";
 
 /**
  * Renders a node's configuration for `assets/config-test.sh`: the topology's settings, without the node's
@@ -54,7 +55,17 @@ export function renderTestConf(topology: Topology, node: ClusterNode, secrets: A
     .map((line) => isolateLine(line, topology.name));
   const auth = renderSecretLines({ ...topology, name: CONFIG_TEST_MASTER_NAME }, node, secrets);
   const sandboxLines = node.kind === "redis" ? [...SANDBOX_LINES, ...STANDALONE_LINES] : SANDBOX_LINES;
-  return [...sanitized.map(formatConfLine), ...[...auth, ...sandboxLines].map(formatConfLine), ""].join("\n");
+  const all = omitRulesOfAbsentModules([...sanitized, ...auth, ...sandboxLines], topology);
+  return [...all.map(formatConfLine), ""].join("\n");
+}
+
+/** A test that leaves out a module of `redis.modules` must also leave out its ACL rules, which the server would reject. */
+function omitRulesOfAbsentModules(lines: readonly ConfLine[], { bundledModules }: Topology): ConfLine[] {
+  const loaded = listLoadedModules(lines);
+  const rules = listModuleRules(bundledModules.filter((module) => !loaded.includes(module)));
+  return lines.map((line) =>
+    line.name === "user" ? { ...line, args: line.args.filter((rule) => !rules.includes(rule)) } : line,
+  );
 }
 
 /**

@@ -21,6 +21,7 @@ import { ACL_USERS } from "../../../config/acl-users.ts";
 import type { CommandName } from "../../../redis/command-table.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { findMoveObstacle, type RedisToValkeyMove } from "./redis-to-valkey-decision.ts";
+import { adviseLoadingModule } from "../../../config/bundled-modules.ts";
 
 /**
  * The release, settings, modules and users of one side of a migration. A field is null if it could not be
@@ -158,10 +159,10 @@ function findModuleBlockers({ source, targets, move }: Migration): PreflightBloc
       ? `the target has a version of the module ${name} before ${version}, which may reject its keys or commands`
       : null;
   };
-  const fix = advise`load the source's module with ${setting("redis.config.loadmodule")} in ${CONFIG_FILE}`;
   return (source.modules ?? []).flatMap((name) => {
     // Valkey lists its scripting engine as a module. It stores no data.
     const reason = name === "lua" ? null : describeProblem(name);
+    const fix = advise`load the source's module in ${CONFIG_FILE}: ${adviseLoadingModule(name)}`;
     return reason === null ? [] : [{ accept: `module:${name}`, reason, fix }];
   });
 }
