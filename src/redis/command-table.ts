@@ -2,6 +2,7 @@ import * as z from "zod";
 import { VedetteError } from "../base/errors.ts";
 import type { ConfLine } from "../config/conf-parser.ts";
 import type { RedisConnection } from "./connection.ts";
+import { findHiddenCommands } from "./hidden-commands.ts";
 
 /** The positions of keys in a command's argv. Position 0 is the command name. */
 type KeySpec =
@@ -36,7 +37,7 @@ const commandEntrySchema = z.tuple(
 const fieldsSchema = z.array(z.unknown());
 
 /**
- * Queries a server for its commands.
+ * Queries a server for its commands, including the hidden ones that its modules write to an AOF.
  *
  * @param directives the server's configuration. `COMMAND` reports original names, but an AOF contains the names from `rename-command`.
  */
@@ -45,7 +46,7 @@ export async function readRedisCommandTable(
   directives: readonly ConfLine[] = [],
 ): Promise<RedisCommandTable> {
   const table = parseRedisCommandTable(await redis.call("COMMAND"), directives);
-  if (table.size > 0) return table;
+  if (table.size > 0) return new Map([...table, ...(await findHiddenCommands(redis, table))]);
   throw new VedetteError(
     `reading the command table of ${redis.host}:${redis.port}: COMMAND returned no commands`,
   );
@@ -137,6 +138,9 @@ export function isDataWrite({ name, flags, categories }: RedisCommandInfo): bool
   if (name === "migrate" || flags.includes("admin") || categories.includes("@scripting")) return false;
   return flags.includes("write") || name === "pfcount";
 }
+
+/** Returns true for a command that a server accepts from its master and its AOF, but not from a client. */
+export const isInternalCommand = ({ flags }: RedisCommandInfo): boolean => flags.includes("internal");
 
 /** The commands other than data writes that a master sends to its replicas. */
 const REPLICATED_COMMANDS = new Set("select multi exec publish spublish function script".split(" "));

@@ -17,6 +17,7 @@ import {
   findCommandKeys,
   type RedisCommandTable,
   isDataWrite,
+  isInternalCommand,
 } from "../../redis/command-table.ts";
 import { readFailoverLog } from "../../state/failover-log.ts";
 import { scanLostWrites, type LostWrites, type LostWritesStoreScan } from "../../state/lost-writes-store.ts";
@@ -465,7 +466,7 @@ async function* encodeLostWritesForExport(
 ): AsyncGenerator<Buffer> {
   const isForbidden = ({ argv }: LostWriteCommand) => {
     const info = findRedisCommandInfo(table, argv);
-    return info === null || !isDataWrite(info);
+    return info === null || !isDataWrite(info) || isInternalCommand(info);
   };
   for await (const unit of groupIntoReplayUnits(commands, table)) {
     const forbidden = unit.commands.filter(isForbidden);

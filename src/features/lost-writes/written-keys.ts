@@ -2,6 +2,7 @@ import {
   findRedisCommandInfo,
   findCommandKeys,
   isDataWrite,
+  isInternalCommand,
   type RedisCommandTable,
 } from "../../redis/command-table.ts";
 import type { ScannedAofCommand } from "../../redis/aof-format.ts";
@@ -34,6 +35,7 @@ export function findKeysIfReplayable(
 ): string[] | null {
   const info = findRedisCommandInfo(table, argv);
   if (info === null || !isDataWrite(info) || info.categories.includes("@dangerous")) return null;
+  if (isInternalCommand(info)) return null;
   const keys = findCommandKeys(info, argv) ?? [];
   if (keys.length === 0) return null;
   return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, argv)];
