@@ -60,6 +60,7 @@ import {
   type RestoreResult,
   type RestorePlan,
 } from "./restore.ts";
+import { assertKeepsId } from "../backup/catalog/store-writer.ts";
 import { assertNoConfigRisks } from "../lifecycle/eviction-check.ts";
 
 /** The inputs of a restore: the context of the target cluster, and the backup to restore from. */
@@ -238,6 +239,8 @@ async function withSourceRequest(
   const isReadOnly = options.inspect === true || options.dryRun === true;
   if (options.inspect !== true && (options.keys ?? options.into ?? options.resume) === undefined)
     assertOtherCluster(owner, activity);
+  if (owner.source === undefined && (sourceName === "latest" || sourceName === ARCHIVE_END))
+    await assertKeepsId(sourceCtx, store, activity);
   const readEnd = async () => {
     const position = await sourceCtx.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
     return formatArchiveTime(

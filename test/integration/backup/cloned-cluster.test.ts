@@ -1,6 +1,7 @@
 import { cpSync, globSync, mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
+import { WRITER_STAMP_RECORD } from "../../../src/state/writer-record.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
 import { callMaster, runAt, SourceSite } from "../../support/two-sites.ts";
@@ -72,13 +73,30 @@ it("keeps a cloned disk out of the store once the original has run, until `up` g
   await runAt(original, "backup", "archive");
 
   await copy.up({ supervisor: true }); // as at boot, without the command's checks
-  for (const args of [["backup"], ["backup", "archive"]])
+  for (const args of [["backup"], ["backup", "archive"], ["restore", "--to-time", "latest", "--yes"]])
     expect(await runVedetteAsync(copy.dir, ...args)).toMatchObject({
       code: 1,
       err: expect.stringContaining("this one is a copy"),
     });
   await runAt(copy, "up");
   expect(await getId(original)).toBe(id);
+  await expectSeparateHistories(original, copy);
+});
+
+it("keeps a running cluster's disk out of the store if it is cloned and booted between two stamps", async () => {
+  const { cluster: original } = await SourceSite.start(SMALL_SITE);
+  const { store } = original.runtime;
+  await runAt(original, "backup", "archive");
+  const copy = await clone(original, true);
+  await copy.up({ supervisor: false });
+  // The clone has the newest stamp, from before its boot.
+  const stamp = (await store.read(WRITER_STAMP_RECORD))!;
+  await copy.runtime.store.write(WRITER_STAMP_RECORD, { ...stamp, bootId: "earlier" });
+  expect(await runVedetteAsync(copy.dir, "backup")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("this one is a copy"),
+  });
+  await runAt(copy, "up");
   await expectSeparateHistories(original, copy);
 });
 

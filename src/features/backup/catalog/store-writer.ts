@@ -1,5 +1,5 @@
 // A cloned machine has the original's state, with its ID. Only the store can show that both use it. See docs/decisions/backup-ownership.md.
-import { createRefusalError } from "../../../base/errors.ts";
+import { createRefusalError, type VedetteError } from "../../../base/errors.ts";
 import { tryParseJson } from "../../../base/file-reads.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { hasElapsed } from "../../../base/time-window.ts";
@@ -9,14 +9,17 @@ import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { getBackupStoreLocation } from "../../../config/topology.ts";
 import { withLease, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
+import { getBootId } from "../../../state/process-identity.ts";
 import { WRITER_STAMP_RECORD, WriterStamp } from "../../../state/writer-record.ts";
 import { isStoreOutage, type BackupStore } from "../store/backup-store.ts";
 import { withOptionalStore } from "../store/optional-store.ts";
 import { formatOriginName } from "./backup-ownership.ts";
-import { HEARTBEAT_INTERVAL_MS } from "./store-heartbeat.ts";
-import { decideWriter } from "./writer-decision.ts";
+import { decideWriter, getProbationMs } from "./writer-decision.ts";
 
 const MAX_STAMP_BYTES = 1024;
+
+/** In ms. It is shorter than the heartbeat's interval, so that no heartbeat skips its stamp. */
+const MIN_STAMP_INTERVAL_MS = 25_000;
 
 const getStampFileName = (originId: string): string => `writer-${originId}.stamp`;
 
@@ -63,23 +66,44 @@ export async function claimStore(
     await runtime.stateDirectory.getOrigin(),
     await runtime.store.read(WRITER_STAMP_RECORD),
   ];
-  const isRecent = own !== null && !hasElapsed(own.at, HEARTBEAT_INTERVAL_MS, clock.now());
+  const isRecent = own !== null && !hasElapsed(own.at, MIN_STAMP_INTERVAL_MS, clock.now());
   if (origin === null || (isRecent && (getRunningSince(snapshot) ?? 0) <= own.at)) return;
   const name = formatOriginName({ cluster: topology.name, origin });
-  const { since, isStamped } = await readWriter(ctx, store, snapshot, origin.id);
-  if (since === null)
-    throw createRefusalError(
-      `${action}: another cluster writes to ${store.location} as ${name}, so this one is a copy, or was reset to a snapshot`,
-      advise`run ${vedette`up`}, which gives this cluster its own ID`,
+  const probationMs = getProbationMs(own, getRunningSince(snapshot), getBootId(), clock.now());
+  if (probationMs > 0) {
+    ctx.report(
+      `waiting ${Math.ceil(probationMs / 1000)}s after the boot, to see whether another cluster writes as ${name}`,
     );
+    await clock.sleep(probationMs);
+  }
+  const { since, isStamped } = await readWriter(ctx, store, snapshot, origin.id);
+  if (since === null) throw createCopyRefusal(action, store, name);
   if (!isStamped) await store.prepare(`${name}+stamp`);
   const stamp = { at: clock.now(), since };
   // The record never goes back, so that no earlier stamp of this cluster looks foreign.
   await runtime.store.update(WRITER_STAMP_RECORD, (last) => ({
     since,
+    bootId: getBootId(),
     at: Math.max(stamp.at, last?.at ?? 0),
   }));
   await store.replace(getStampFileName(origin.id), JSON.stringify(stamp));
+}
+
+/** Throws if another cluster keeps this one's ID, whose newest backups and archive are then that cluster's. Changes nothing. */
+export async function assertKeepsId(ctx: Context, store: BackupStore, action: string): Promise<void> {
+  const { topology, runtime } = ctx;
+  if (!canShareStore(ctx) || (await runtime.store.read(WRITER_STAMP_RECORD)) === null) return;
+  const origin = await runtime.stateDirectory.getOrigin();
+  if (origin === null || (await readWriter(ctx, store, await observeCluster(ctx), origin.id)).since !== null)
+    return;
+  throw createCopyRefusal(action, store, formatOriginName({ cluster: topology.name, origin }));
+}
+
+function createCopyRefusal(action: string, { location }: BackupStore, name: string): VedetteError {
+  return createRefusalError(
+    `${action}: another cluster writes to ${location} as ${name}, so this one is a copy, or was reset to a snapshot`,
+    advise`run ${vedette`up`}, which gives this cluster its own ID`,
+  );
 }
 
 /** Gives the cluster a new ID if another one keeps its present one. If the store fails, `claimStore` decides later. */

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { decideWriter } from "./writer-decision.ts";
+import { decideWriter, getProbationMs } from "./writer-decision.ts";
 
 const NOW = 1000;
 const own = { at: 500, since: 100 };
@@ -23,4 +23,14 @@ it.each([
   ["has stamped before the original did again", { at: 850, since: 850 }, { at: 900, since: 100 }, 800],
 ])("takes a cluster for a copy if it %s", (_, record, stored, runningSince) => {
   expect(decideWriter(record, stored, runningSince, NOW)).toBeNull();
+});
+
+it.each([
+  ["has booted since a recent stamp", "other", 800, NOW, 59_500],
+  ["has booted since an old stamp", "other", 800, 70_000, 0],
+  ["has booted with a clock that is behind", "other", 800, -9e6, 60_000],
+  ["has only restarted its nodes", "same", 800, NOW, 0],
+  ["has kept running, and has a new lead supervisor", "other", 50, NOW, 0],
+])("lets a cluster that %s wait for the original's next stamp", (_, bootId, runningSince, now, waitMs) => {
+  expect(getProbationMs({ ...own, bootId: "same" }, runningSince, bootId, now)).toBe(waitMs);
 });

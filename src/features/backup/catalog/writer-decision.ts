@@ -20,3 +20,20 @@ export function decideWriter(
   if (isForeign && stored.since < (hasRestarted ? runningSince : own.since)) return null;
   return hasRestarted ? now : own.since;
 }
+
+/** A running cluster writes its next stamp within this time, in ms. */
+const MAX_STAMP_INTERVAL_MS = 60_000;
+
+/**
+ * Returns how long a cluster must wait before the store can show that it is a copy, in ms. A clone of a running machine boots with
+ * the newest stamp, as after a power cut, and only the original's next stamp tells the two apart.
+ */
+export function getProbationMs(
+  own: WriterStamp | null,
+  runningSince: number | null,
+  bootId: string,
+  now: number,
+): number {
+  if (own?.bootId === undefined || own.bootId === bootId || (runningSince ?? 0) <= own.at) return 0;
+  return Math.min(MAX_STAMP_INTERVAL_MS, Math.max(0, own.at + MAX_STAMP_INTERVAL_MS - now));
+}
