@@ -1,6 +1,8 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import * as z from "zod";
+import { VedetteError } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { Takeover } from "../../cluster/takeover-status.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -9,12 +11,16 @@ import { deployToKubernetes } from "../../runtimes/kubernetes/deploy.ts";
 import { tryRunInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import { createReplacedRefusal } from "../archive/takeover/check-takeovers.ts";
 
-const reclaimPlanSchema = z.object({ replacedBy: Takeover });
+/** `promote` plans to reclaim a replaced cluster. Without Sentinels, it refuses any other one. */
+const answerSchema = z.union([
+  z.object({ replacedBy: Takeover }),
+  z.object({ error: z.object({ code: z.literal("REFUSED") }) }),
+]);
 
 /**
  * Starts only the supervisor of a stopped cluster, because only its pod has the cluster's state and the store's credentials.
  *
- * @throws {VedetteError} if another cluster has replaced this one. The supervisor keeps running, for `vedette promote --force`.
+ * @throws {VedetteError} if another cluster has replaced this one, or the check fails. The supervisor keeps running, for `vedette promote --force`.
  */
 export async function assertStoppedPodsNotReplaced(
   topology: Topology,
@@ -43,8 +49,13 @@ export async function assertStoppedPodsNotReplaced(
     "--dry-run",
     "--json",
   );
-  const plan = reclaimPlanSchema.safeParse(tryParseJson(stdout)).data;
-  if (plan !== undefined) throw createReplacedRefusal(action, plan.replacedBy);
+  const answer = answerSchema.safeParse(tryParseJson(stdout)).data;
+  if (answer === undefined)
+    throw new VedetteError(
+      `${action}: the check for a cluster that has replaced this one failed in the supervisor's pod, so no node was started:\n${stderr.trim() || "it printed nothing"}`,
+      { next: advise`correct that, and run ${vedette`up`} again` },
+    );
+  if ("replacedBy" in answer) throw createReplacedRefusal(action, answer.replacedBy);
   // An unreachable store does not block the start, but the operator must learn that the check had no answer.
   for (const warning of stderr.match(/warning: .*/g) ?? []) report(warning);
 }

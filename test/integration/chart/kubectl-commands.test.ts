@@ -17,11 +17,13 @@ import { toRemedy } from "../../../src/base/remedy.ts";
  * Runs the CLI in a temporary directory, with a fake `kubectl` that records its arguments and then runs the
  * given shell script.
  */
-function runWithFakeKubectl(script: string, ...args: string[]) {
+const runWithFakeKubectl = (script: string, ...args: string[]) => runWithSettings("", script, ...args);
+
+function runWithSettings(yaml: string, script: string, ...args: string[]) {
   const dir = mkdtempSync(join(tmpdir(), "vedette-kubectl-"));
   writeFileSync(
     join(dir, "vedette.yaml"),
-    "name: cache\nruntime: kubernetes\nkubernetes: { namespace: data, vedetteImage: 'vedette:1' }\nimages: { redis: 'redis:7.4.12' }\n",
+    `name: cache\nruntime: kubernetes\nkubernetes: { namespace: data, vedetteImage: 'vedette:1' }\nimages: { redis: 'redis:7.4.12' }\n${yaml}`,
   );
   writeFileSync(join(dir, "kubectl"), `#!/bin/sh\necho "$*" >>"${dir}/calls"\n${script}\n`);
   chmodSync(join(dir, "kubectl"), 0o755);
@@ -256,6 +258,36 @@ it.each([
   expect(err).toContain("the test ends here");
   expect(err.includes(`warning: this downgrades the chart from ${version} to `)).toBe(isDowngrade);
 });
+
+it.each([
+  ["crashes", "echo 'out of memory' >&2", /no node was started:\s+out of memory/, 1],
+  [
+    "cannot read the store",
+    `echo 'warning: it is unknown' >&2; echo '{ "error": { "code": "REFUSED" } }'`,
+    /warning: it is unknown[^]*the test ends here/,
+    2,
+  ],
+])(
+  "starts a stopped cluster's nodes only with an answer, if the takeover check %s",
+  (_, check, text, rollouts) => {
+    const set = {
+      kind: "StatefulSet",
+      metadata: { name: "cache-redis" },
+      spec: { replicas: 0, template: { spec: { containers: [{ image: "redis:7.4.12" }] } } },
+    };
+    const script = `case "$*" in
+    *promote*) touch checked; ${check}; echo 'command terminated with exit code 1' >&2; exit 1 ;;
+    *"get statefulset cache-redis"*"-o json") echo '${JSON.stringify(set)}' ;;
+    *"get statefulsets,deployments,pods"*) [ ! -e checked ] || { echo 'the test ends here' >&2; exit 1; }
+      echo '${JSON.stringify({ items: [set] })}' ;;
+    *"get statefulsets "*"-o json") echo '{ "items": [] }' ;;
+    *apply*|*create*) cat >/dev/null ;;
+  esac`;
+    const { code, err, calls } = runWithSettings("backup: { pointInTime: true }\n", script, "up", "--yes");
+    expect([code, err]).toEqual([1, expect.stringMatching(text)]);
+    expect(calls().match(/get statefulsets,deployments,pods/g)).toHaveLength(rollouts);
+  },
+);
 
 const ROLE_LABELER_POD = {
   kind: "Pod",
