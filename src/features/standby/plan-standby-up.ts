@@ -55,9 +55,9 @@ export function createReplacementPrompt(
   if (consent?.canAsk === true || consent?.mayReplaceData === true)
     return { text: other === null ? loss : `${loss} ${other.text}`, answer: "name" };
   throw new UsageError(
-    `applying vedette.yaml to ${name}: standby.of is new, and --yes alone does not confirm its effect\n  ${loss}\n  nothing was changed`,
+    `applying vedette.yaml to ${name}: standby.of makes it a standby, and --yes alone does not confirm that\n  ${loss}\n  nothing was changed`,
     {
-      next: advise`to keep the data, undo the edit of ${setting("standby.of")} in ${CONFIG_FILE}; to replace it, run ${vedette`up --replace-data --yes`}`,
+      next: advise`to keep the data, remove ${setting("standby.of")} from ${CONFIG_FILE} or give it its previous value; to replace it, run ${vedette`up --replace-data --yes`}`,
     },
   );
 }
