@@ -37,7 +37,10 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     common: true,
     options: [
       ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
-      ["--accept <risks>", "apply settings that can lose data: `eviction`, `durability` (comma-separated)"],
+      [
+        "--accept <risks>",
+        "apply settings that can lose data: `eviction`, `durability`, `backups` (comma-separated)",
+      ],
       ["--no-supervisor", "do not start the supervisor"],
       [
         "--credentials-from <name>",

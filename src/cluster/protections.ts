@@ -6,6 +6,8 @@ import type { RuntimeKind, Topology } from "../config/topology.ts";
 
 const PRODUCTION = "production: true";
 const AOF = "the AOF (appendonly)";
+const SCHEDULE = "scheduled backups (backup.schedule)";
+const POINT_IN_TIME = "point-in-time recovery (backup.pointInTime)";
 
 /**
  * Lists the protections that a configuration enables. Each name is stored in the state marker and shown to the user, so
@@ -21,9 +23,9 @@ export function listProtections(topology: Topology): string[] {
     "alerting (monitoring.prometheus)": prometheus !== null,
     "alert notifications (monitoring.alertmanager)": alertmanager !== null,
     "the dead man's switch (monitoring.alertmanager.heartbeatFile)": alertmanager?.heartbeatFile != null,
-    "scheduled backups (backup.schedule)": backup.schedule !== null,
+    [SCHEDULE]: backup.schedule !== null,
     "scheduled restore drills (backup.drill)": backup.drill !== null,
-    "point-in-time recovery (backup.pointInTime)": backup.pointInTime,
+    [POINT_IN_TIME]: backup.pointInTime,
     "backups in S3 (backup.s3)": backup.s3 !== null,
     "backup encryption (backup.recipients)": backup.recipients.length > 0,
     "authentication (security.auth)": security.auth !== "off",
@@ -57,6 +59,20 @@ export function describeRemovedProtections(applied: readonly string[], desired: 
   const removed = listRemovedProtections(applied, desired);
   if (removed.length === 0) return null;
   return `the new settings remove these protections from the production cluster ${desired.name}: ${removed.join(", ")}`;
+}
+
+/**
+ * Describes the backups that a configuration turns off in a production cluster, as a clause, or returns null. A rehearsal's file
+ * does that if it still selects production.
+ *
+ * @param applied the result of `listProtections` for the running configuration
+ */
+export function describeBackupLoss(applied: readonly string[], desired: Topology): string | null {
+  const removed = listRemovedProtections(applied, desired).filter((name) =>
+    [SCHEDULE, POINT_IN_TIME].includes(name),
+  );
+  if (removed.length === 0 || !applied.includes(PRODUCTION)) return null;
+  return `${desired.name} is a production cluster, and would lose its ${removed.join(" and ")}; if this is a rehearsal, vedette.yaml still selects production`;
 }
 
 function listRemovedProtections(applied: readonly string[], desired: Topology): string[] {

@@ -29,10 +29,14 @@ it("reports a pod whose background scripts were killed, until it restarts", asyn
   expect(await listStopped()).toEqual([]);
 });
 
-it("warns when `up` removes the backup schedule", async () => {
-  cluster.configure(YAML);
-  for (const flag of ["--dry-run", "--yes"])
-    expect(await runVedetteAsync(cluster.dir, "up", flag)).toMatchObject({
+it("removes the backup schedule only with consent", async () => {
+  cluster.configure(`${YAML}backup: { schedule: off }\n`);
+  expect(await runVedetteAsync(cluster.dir, "up", "--yes")).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("up --accept backups"),
+  });
+  for (const flags of [["--dry-run"], ["--accept", "backups"]])
+    expect(await runVedetteAsync(cluster.dir, "up", ...flags)).toMatchObject({
       code: 0,
       err: expect.stringMatching(/warning: .*production cluster cache: scheduled backups/),
     });

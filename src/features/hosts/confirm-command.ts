@@ -2,7 +2,11 @@ import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
 import { describeEviction, listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
-import { describeRemovedProtections, listProtections } from "../../cluster/protections.ts";
+import {
+  describeBackupLoss,
+  describeRemovedProtections,
+  listProtections,
+} from "../../cluster/protections.ts";
 import type { ConfirmationPrompt } from "../../engine/operation.ts";
 import { buildLauncherCommand } from "./launcher-command.ts";
 import { confirmAction } from "../../terminal/io.ts";
@@ -106,18 +110,20 @@ export async function listDeploymentRisks(preflight: Preflight): Promise<ConfigR
   return toConfigRisks({
     eviction: await getDeploymentEvictionWarning(preflight),
     durability: losses.find((loss) => loss !== null) ?? null,
+    backups: describeBackupLoss(listDeployedProtections(preflight), topology),
   });
 }
 
 /** Describes the protections that a deployment removes from any member's copy of the file; see `describeRemovedProtections`. */
-export function describeRemovedHostProtections({
-  deployment: { topology, copies },
-  hosts,
-}: Preflight): string | null {
+export function describeRemovedHostProtections(preflight: Preflight): string | null {
+  return describeRemovedProtections(listDeployedProtections(preflight), preflight.deployment.topology);
+}
+
+function listDeployedProtections({ deployment: { topology, copies }, hosts }: Preflight): string[] {
   const applied = listClusterMembers(hosts).flatMap(({ facts }) =>
     listProtections(parseDeployedConfig(topology.name, facts.contents["vedette.yaml"] ?? "", copies)),
   );
-  return describeRemovedProtections([...new Set(applied)], topology);
+  return [...new Set(applied)];
 }
 
 async function getDeploymentEvictionWarning(preflight: Preflight): Promise<string | null> {

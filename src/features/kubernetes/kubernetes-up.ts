@@ -32,7 +32,11 @@ import { planStandbyDeployment } from "./standby-deployment.ts";
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
-import { describeRemovedProtections, listProtections } from "../../cluster/protections.ts";
+import {
+  describeBackupLoss,
+  describeRemovedProtections,
+  listProtections,
+} from "../../cluster/protections.ts";
 import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
 import { describeEviction, listMemoryChanges } from "../../cluster/memory-change.ts";
 import {
@@ -70,6 +74,7 @@ export async function listPodConfigRisks(topology: Topology): Promise<ConfigRisk
   return toConfigRisks({
     eviction: await getPodEvictionWarning(deployed, topology),
     durability: describeDurabilityLoss(getEffectiveDurability(deployed), topology),
+    backups: describeBackupLoss(listProtections(deployed), topology),
   });
 }
 
@@ -88,7 +93,7 @@ async function getPodEvictionWarning(deployed: Topology, topology: Topology): Pr
   return describeEviction(changes, parseMasterMemory(output));
 }
 
-/** Deploys the topology. Asks first if that would evict keys, lower the durability or replace the data. */
+/** Deploys the topology. Asks first if that has a risk or replaces the data. */
 export const startPodsOperation: Operation<
   RiskConsent & Pick<KubernetesStartOptions, "onChecked">,
   { evictsKeys: boolean; replacesData: boolean },

@@ -21,7 +21,7 @@ it("rejects another name in --accept", () => {
 });
 
 it("needs the consent to each risk, and advises a command that accepts all of them", () => {
-  const risks = toConfigRisks({ eviction: "keys go", durability: "writes go" });
+  const risks = toConfigRisks({ eviction: "keys go", durability: "writes go", backups: null });
   const prompt = (accept: string, interactive = false) => {
     const consent = getRiskConsent({ io: { interactive } as Io, options: { accept } });
     return createUpPrompt({ name: "shop" } as Topology, { force: null, consent }, risks);

@@ -8,6 +8,7 @@ import {
   selectLargestMaster,
   type MasterMemory,
 } from "../../cluster/memory-change.ts";
+import { describeBackupLoss } from "../../cluster/protections.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { loadContextForRunningNodes, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -16,11 +17,11 @@ import { toMasterMemory } from "../../cluster/redis-status.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { assertDefaultsUnchanged } from "../../engine/actions/changed-defaults.ts";
 
-// Only `up` applies a change that evicts keys or lowers the durability. A command that restarts nodes would apply it
+// Only `up` applies a change that evicts keys, lowers the durability or ends production's backups. A command that restarts nodes would apply it
 // without asking, and to the replicas first, none of which could then be promoted if it evicts keys.
 
 /** The names that `--accept` takes. */
-const RISK_NAMES = ["eviction", "durability"] as const;
+const RISK_NAMES = ["eviction", "durability", "backups"] as const;
 type RiskName = (typeof RISK_NAMES)[number];
 
 /** A way in which an edit of `vedette.yaml` can lose data. */
@@ -45,9 +46,10 @@ const RISK_SUMMARIES: Record<RiskName, { effect: string; keys: string }> = {
     effect: "lower the durability",
     keys: "durability, profile, min-replicas-to-write or the number of replicas",
   },
+  backups: { effect: "end the backups", keys: "backup.schedule or backup.pointInTime" },
 };
 
-/** Lists the risks for the results of `describeEviction` and `describeDurabilityLoss`. */
+/** Lists the risks for the results of `describeEviction`, `describeDurabilityLoss` and `describeBackupLoss`. */
 export function toConfigRisks(texts: Record<RiskName, string | null>): ConfigRisk[] {
   return RISK_NAMES.flatMap((name) => (texts[name] === null ? [] : { name, text: texts[name] }));
 }
@@ -63,7 +65,7 @@ export function getRiskConsent({ io, options }: Pick<Invocation, "io" | "options
     const name = RISK_NAMES.find((each) => each === given.trim());
     if (name !== undefined) return name;
     throw new UsageError(`reading --accept ${given}: this command has no such risk`, {
-      next: `use ${RISK_NAMES.join(" or ")}, or omit the option`,
+      next: `use ${RISK_NAMES.join(", ")}, or omit the option`,
     });
   });
   const isAttended = options.yes !== true && (io.interactive || options.dryRun === true);
@@ -96,7 +98,7 @@ export function createRiskRefusal(
 }
 
 /**
- * Throws if applying `vedette.yaml` could evict keys, would lower the durability, or relies on a changed default.
+ * Throws if applying `vedette.yaml` has a risk, or relies on a changed default.
  * @param nodes the nodes that would apply it (default: all)
  */
 export async function assertNoConfigRisks(
@@ -122,6 +124,7 @@ export async function listConfigRisks(ctx: Context, nodes?: readonly NodeId[]): 
   return toConfigRisks({
     eviction: await getEvictionWarning(ctx, nodes),
     durability: describeDurabilityLoss(ctx.runtime.stateDirectory.getAppliedDurability(), ctx.topology),
+    backups: describeBackupLoss(ctx.runtime.stateDirectory.getAppliedProtections(), ctx.topology),
   });
 }
 

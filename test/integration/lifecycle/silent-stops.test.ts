@@ -28,15 +28,23 @@ it("says in `up` that the nodes need a restart after an upgrade has changed thei
   expect(await run("up")).not.toContain("requires a restart");
 });
 
-it("warns once when `up` removes a protection from a production cluster", async () => {
+it("ends a production cluster's backups only with consent, and warns once", async () => {
   const schedule = 'backup: { schedule: "0 2 * * *" }\n';
   const cluster = await startCluster(`${ONE_SENTINEL_YAML}production: true\n${schedule}`);
   const file = join(cluster.dir, "vedette.yaml");
   writeFileSync(file, readFileSync(file, "utf8").replace(schedule, "backup: { schedule: off }\n"));
-  const listWarnings = async (flag: string) =>
-    (await runVedetteInProcess(cluster.dir, "up", flag)).err.match(/warning: .*production.*/g) ?? [];
-  for (const flag of ["--dry-run", "--yes"])
-    expect(await listWarnings(flag)).toEqual([expect.stringContaining("scheduled backups")]);
+  for (const command of ["up", "restart"])
+    expect(await runVedetteInProcess(cluster.dir, command, "--yes")).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/still selects production\s+nothing was changed[^]*up --accept backups/),
+    });
+  const listWarnings = async (...flags: string[]) => {
+    const { code, err } = await runVedetteInProcess(cluster.dir, "up", ...flags);
+    expect(code, err).toBe(0);
+    return err.match(/warning: .*protections.*/g) ?? [];
+  };
+  for (const flags of [["--dry-run"], ["--accept", "backups"]])
+    expect(await listWarnings(...flags)).toEqual([expect.stringContaining("scheduled backups")]);
   expect(await listWarnings("--yes")).toEqual([]);
 });
 
