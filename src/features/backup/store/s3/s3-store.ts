@@ -1,13 +1,13 @@
 import { Readable } from "node:stream";
-import { isDeepStrictEqual } from "node:util";
 import {
   DeleteObjectCommand,
   GetObjectCommand,
   HeadObjectCommand,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
-  type ListMultipartUploadsCommandOutput,
+  type ListObjectsV2CommandInput,
   type ListObjectsV2CommandOutput,
+  type MultipartUpload,
 } from "@aws-sdk/client-s3";
 import { readBoundedText } from "../../../../base/bounded-text.ts";
 import type { Clock } from "../../../../base/clock.ts";
@@ -15,7 +15,6 @@ import { DAY_MS } from "../../../../base/units.ts";
 import {
   mapStreamErrors,
   requireStoreFileName,
-  StoreAccessError,
   StoreFileMissingError,
   isValidStoreFileName,
   MAX_MANIFEST_BYTES,
@@ -25,16 +24,12 @@ import {
   type BackupStoreWriteOptions,
 } from "../backup-store.ts";
 import type { S3Bucket } from "./s3-bucket.ts";
-import { isS3NoSuchKeyError, isS3NotFoundError, isS3UnsupportedError } from "./s3-errors.ts";
+import { isS3NoSuchKeyError, isS3NotFoundError } from "./s3-errors.ts";
+import { paginate } from "./s3-pages.ts";
 import { getMarkerAfterStem, listKeys, toStems } from "./s3-stems.ts";
 import { abortMultipartUpload, createPutCommand, startMultipartUpload, uploadObject } from "./s3-upload.ts";
 import { HiddenS3Files } from "./s3-versions.ts";
 
-/**
- * The maximum number of pages in a listing, so that an endless listing cannot exhaust memory. An archive that
- * is extended every second has about 600,000 files per week.
- */
-const MAX_LIST_PAGES = 2_000;
 /**
  * The maximum number of pages of incomplete uploads to clean up at once. The next backup handles the rest.
  */
@@ -167,15 +162,6 @@ export class S3Store implements BackupStore {
     return this.bucket.getObjectParams(requireStoreFileName(name, action, this.location));
   }
 
-  private createEndlessListError(): StoreAccessError {
-    return new StoreAccessError(
-      `listing objects (${this.location}): the listing repeats a page or has reached the limit of ${MAX_LIST_PAGES} pages`,
-      {
-        next: "store the backups in a dedicated folder, or check that the server implements S3 pagination correctly",
-      },
-    );
-  }
-
   private async hasObject(object: { Bucket: string; Key: string }): Promise<boolean> {
     const head = await this.bucket.sendOrNull(
       `looking up ${object.Key}`,
@@ -186,31 +172,20 @@ export class S3Store implements BackupStore {
   }
 
   /** With the delimiter ".", each page starts after the last stem of the previous one. */
-  private async *listPages(prefix: string, Delimiter: "/" | "."): AsyncGenerator<ListObjectsV2CommandOutput> {
-    const Prefix = this.bucket.prefix + prefix;
-    let start: { ContinuationToken?: string | undefined; StartAfter?: string } = {};
-    for (let pages = 1; pages < MAX_LIST_PAGES; pages += 1) {
-      const page = await this.listPage({ Prefix, Delimiter, ...start });
-      yield page;
-      if (page.IsTruncated !== true) return;
-      const StartAfter =
-        Delimiter === "."
-          ? getMarkerAfterStem(this.bucket.prefix, listKeys(page.Contents, page.CommonPrefixes))
-          : null;
-      const next = StartAfter === null ? { ContinuationToken: page.NextContinuationToken } : { StartAfter };
-      if (isDeepStrictEqual(next, start)) break;
-      start = next;
-    }
-    throw this.createEndlessListError();
+  private listPages(prefix: string, Delimiter: "/" | "."): AsyncGenerator<ListObjectsV2CommandOutput> {
+    const folder = this.bucket.prefix;
+    return paginate(
+      `listing objects (${this.location})`,
+      (marker) => this.listPage({ Prefix: folder + prefix, Delimiter, ...marker }),
+      ({ Contents, CommonPrefixes, NextContinuationToken }) => {
+        const StartAfter =
+          Delimiter === "." ? getMarkerAfterStem(folder, listKeys(Contents, CommonPrefixes)) : null;
+        return StartAfter === null ? { ContinuationToken: NextContinuationToken } : { StartAfter };
+      },
+    );
   }
 
-  private listPage(params: {
-    Delimiter?: string;
-    StartAfter?: string;
-    MaxKeys?: number;
-    Prefix?: string;
-    ContinuationToken?: string | undefined;
-  }): Promise<ListObjectsV2CommandOutput> {
+  private listPage(params: Partial<ListObjectsV2CommandInput>): Promise<ListObjectsV2CommandOutput> {
     const input = { Bucket: this.bucket.name, Prefix: this.bucket.prefix, Delimiter: "/", ...params };
     return this.bucket.sendWithTimeout("listing objects", (client, options) =>
       client.send(new ListObjectsV2Command(input), options),
@@ -233,26 +208,26 @@ export class S3Store implements BackupStore {
     }
   }
 
-  private async listUploads(
-    filter: object,
-  ): Promise<NonNullable<ListMultipartUploadsCommandOutput["Uploads"]>> {
-    const uploads = [];
-    let marker = {};
-    for (let pages = 1; pages <= MAX_UPLOAD_LIST_PAGES; pages += 1) {
-      const page = await this.listUploadsPage({ ...filter, ...marker });
-      uploads.push(...(page?.Uploads ?? []));
-      if (page?.IsTruncated !== true) break;
-      marker = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
-    }
-    return uploads;
-  }
-
-  private listUploadsPage(options: object): Promise<ListMultipartUploadsCommandOutput | null> {
-    const input = { Bucket: this.bucket.name, ...options };
-    return this.bucket.sendOrNull(
-      "listing incomplete multipart uploads",
-      isS3UnsupportedError,
-      (client, options) => client.send(new ListMultipartUploadsCommand(input), options),
+  /** Lists incomplete uploads until a request fails, because a partial cleanup is still useful. */
+  private async listUploads(filter: object): Promise<MultipartUpload[]> {
+    const action = "listing incomplete multipart uploads";
+    const pages = paginate(
+      action,
+      (marker) =>
+        this.bucket.sendWithTimeout(action, (client, options) =>
+          client.send(
+            new ListMultipartUploadsCommand({ Bucket: this.bucket.name, ...filter, ...marker }),
+            options,
+          ),
+        ),
+      (page) => ({ KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker }),
     );
+    const listed: MultipartUpload[][] = [];
+    try {
+      for await (const { Uploads = [] } of pages) if (listed.push(Uploads) === MAX_UPLOAD_LIST_PAGES) break;
+    } catch (error) {
+      if (listed.length === 0) throw error;
+    }
+    return listed.flat();
   }
 }

@@ -1,17 +1,15 @@
 import { ListObjectVersionsCommand, type ListObjectVersionsCommandOutput } from "@aws-sdk/client-s3";
-import { isValidStoreFileName, StoreAccessError, type BackupStoreFile } from "../backup-store.ts";
+import { isValidStoreFileName, type BackupStoreFile } from "../backup-store.ts";
 import type { S3Bucket } from "./s3-bucket.ts";
 import { isS3UnsupportedError } from "./s3-errors.ts";
+import { paginate, type PageMarker } from "./s3-pages.ts";
 import { getMarkerAfterStem, listKeys, toStems } from "./s3-stems.ts";
 
-/** Limits the time and memory that a listing takes. A page has up to 1,000 entries. */
-const MAX_PAGES = 2_000;
 /** The page size when only the newest version of one file matters. A manifest gets thousands of versions a day. */
 const LOOKUP_PAGE_SIZE = 10;
 const ACTION = "listing object versions";
 
 type VersionPage = Pick<ListObjectVersionsCommandOutput, "Versions" | "DeleteMarkers">;
-type Marker = { KeyMarker?: string | undefined; VersionIdMarker?: string | undefined };
 type NewestVersion = BackupStoreFile & { versionId: string | undefined };
 
 /** Finds the files behind delete markers on demand, and remembers their versions. */
@@ -23,13 +21,14 @@ export class HiddenS3Files {
     private readonly prefixes: readonly string[],
   ) {}
 
-  /** Returns null on a server without versioning. Throws if the credentials may not list versions. */
+  /** Returns null on a server without S3's versioning. Throws if the credentials may not list versions. */
   static async open(bucket: S3Bucket, prefixes: readonly string[]): Promise<HiddenS3Files | null> {
-    const input = { Bucket: bucket.name, Prefix: bucket.prefix + (prefixes[0] ?? ""), MaxKeys: 1 };
+    // Only an entry shows the server's format, so list the whole folder.
+    const input = { Bucket: bucket.name, Prefix: bucket.prefix, MaxKeys: 1 };
     const page = await bucket.sendOrNull(ACTION, isS3UnsupportedError, (client, options) =>
       client.send(new ListObjectVersionsCommand(input), options),
     );
-    return page && new HiddenS3Files(bucket, prefixes);
+    return page !== null && isS3VersionListing(page) ? new HiddenS3Files(bucket, prefixes) : null;
   }
 
   /** Returns true if this object finds all hidden files whose names start with `prefix`. */
@@ -73,7 +72,7 @@ export class HiddenS3Files {
       DeleteMarkers = [],
       CommonPrefixes,
     }: ListObjectVersionsCommandOutput) => listKeys([...Versions, ...DeleteMarkers], CommonPrefixes);
-    const skipStem = (page: ListObjectVersionsCommandOutput): Marker => {
+    const skipStem = (page: ListObjectVersionsCommandOutput): PageMarker => {
       const KeyMarker = getMarkerAfterStem(folder, getKeys(page));
       return KeyMarker === null ? skipOlderVersions(page) : { KeyMarker };
     };
@@ -98,24 +97,34 @@ export class HiddenS3Files {
     }
   }
 
-  private async *listPages(
+  private listPages(
     prefix: string,
     params: { Delimiter: string; MaxKeys?: number | undefined },
-    getNextMarker: (page: ListObjectVersionsCommandOutput) => Marker,
+    getNextMarker: (page: ListObjectVersionsCommandOutput) => PageMarker,
   ): AsyncGenerator<ListObjectVersionsCommandOutput> {
     const { bucket } = this;
-    let marker: Marker = {};
-    for (let count = 0; count < MAX_PAGES; count += 1) {
-      const input = { Bucket: bucket.name, Prefix: bucket.prefix + prefix, ...params, ...marker };
-      const page = await bucket.sendWithTimeout(ACTION, (client, options) =>
-        client.send(new ListObjectVersionsCommand(input), options),
+    const input = { Bucket: bucket.name, Prefix: bucket.prefix + prefix, ...params };
+    const readPage = (marker: PageMarker) =>
+      bucket.sendWithTimeout(ACTION, (client, options) =>
+        client.send(new ListObjectVersionsCommand({ ...input, ...marker }), options),
       );
-      yield page;
-      if (page.IsTruncated !== true) return;
-      marker = getNextMarker(page);
-    }
-    throw new StoreAccessError(`${ACTION} (${bucket.location}): there are more than ${MAX_PAGES} pages`);
+    return paginate(`${ACTION} (${bucket.location})`, readPage, getNextMarker);
   }
+}
+
+/**
+ * Returns false for the format of Google Cloud Storage, which has `Generation` and `NextMarker` instead of `VersionId` and
+ * `NextKeyMarker`. It also lists the oldest version first and has no delete markers, so deleted files would look current.
+ */
+function isS3VersionListing({
+  Versions = [],
+  IsTruncated,
+  NextKeyMarker,
+}: ListObjectVersionsCommandOutput): boolean {
+  return (
+    Versions.every(({ VersionId }) => VersionId !== undefined) &&
+    (IsTruncated !== true || NextKeyMarker !== undefined)
+  );
 }
 
 /** Yields the newest version of each file in the pages of ListObjectVersions, which lists a key's versions from newest to oldest. */
@@ -142,7 +151,7 @@ export async function* selectNewestVersions(
  *
  * Prefers the entries of the page to `NextVersionIdMarker`, which OpenStack Swift always sets to "null".
  */
-function skipOlderVersions(page: ListObjectVersionsCommandOutput): Marker {
+function skipOlderVersions(page: ListObjectVersionsCommandOutput): PageMarker {
   const { Versions = [], DeleteMarkers = [], NextKeyMarker: KeyMarker, NextVersionIdMarker } = page;
   if (KeyMarker?.endsWith("/") === true || Versions.some(({ Key }) => Key === KeyMarker))
     return { KeyMarker };
