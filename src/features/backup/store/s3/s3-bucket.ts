@@ -145,7 +145,28 @@ function createS3Client(
       },
     { step: "deserialize", priority: "low", name: "boundAnswers" },
   );
+  client.middlewareStack.add(
+    (next) => async (input) => {
+      const result = await next(input);
+      delayThrottledWrite(input.request, result.response);
+      return result;
+    },
+    { step: "deserialize", priority: "low", name: "delayThrottledWrites" },
+  );
   return client;
+}
+
+/**
+ * Makes the client wait more than a second before it retries a throttled write or deletion. Cloudflare R2 and Google Cloud
+ * Storage allow one per name and second, and the client's random backoff can use up all attempts within that second.
+ *
+ * Spacing the writes instead would slow down every other store, and would miss those of other processes.
+ */
+function delayThrottledWrite(request: unknown, response: unknown): void {
+  const { method } = request as { method: string };
+  const { statusCode, headers } = response as { statusCode: number; headers: Record<string, string> };
+  if (method !== "GET" && method !== "HEAD" && (statusCode === 429 || statusCode === 503))
+    headers["retry-after"] ??= "1.1";
 }
 
 /** Limits a response body to `MAX_RESPONSE_BYTES`. File downloads are exempt because they are streamed. */
