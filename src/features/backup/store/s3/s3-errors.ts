@@ -43,6 +43,9 @@ const STORE_WIDE_ERRORS =
 const CERTIFICATE_ERRORS = /CERT|SELF_SIGNED|UNABLE_TO_/;
 const REQUIRED_PERMISSIONS =
   "s3:ListBucket, ListBucketMultipartUploads, GetObject, PutObject, DeleteObject and AbortMultipartUpload";
+/** With SSE-KMS, a write needs the first permission. A read and a multipart upload need the second. */
+const KMS_PERMISSIONS = "kms:GenerateDataKey and kms:Decrypt";
+const UNUSABLE_KMS_KEY_ERRORS = /^KMS\.(Disabled|NotFound|KMSInvalidState)Exception$/;
 
 /**
  * Converts an error of the S3 client to a VedetteError with a readable cause and advice.
@@ -169,6 +172,16 @@ function diagnoseServerError(
 ): Diagnosis | null {
   if (status === null || status < 400 || GENERIC_ERRORS.test(name)) return null;
   const reason = `${formatServerName(endpoint)} returned ${name}${message === "" || message === name ? "" : `: ${message}`}`;
+  if (UNUSABLE_KMS_KEY_ERRORS.test(name))
+    return {
+      reason,
+      next: "check that the KMS key exists and is enabled (aws kms describe-key), then retry",
+    };
+  if (name === "AccessDenied" && message.includes("kms:"))
+    return {
+      reason,
+      next: `grant ${KMS_PERMISSIONS} on the bucket's KMS key to these credentials, and check that the key policy allows them`,
+    };
   if (OBJECT_LOCK_PATTERN.test(message))
     return {
       reason,
@@ -182,7 +195,7 @@ function diagnoseServerError(
   if (name !== "AccessDenied") return { reason };
   return {
     reason,
-    next: `grant ${REQUIRED_PERMISSIONS} on ${bucket} to these credentials, which are otherwise valid; reading a hidden backup also needs s3:GetObjectVersion`,
+    next: `grant ${REQUIRED_PERMISSIONS} on ${bucket} to these credentials, which are otherwise valid; reading a hidden backup also needs s3:GetObjectVersion, and a bucket with a KMS key needs ${KMS_PERMISSIONS}`,
   };
 }
 
