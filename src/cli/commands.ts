@@ -39,7 +39,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
       [
         "--accept <risks>",
-        "apply settings that can lose data: `eviction`, `durability`, `modules` (comma-separated)",
+        "apply settings that can lose data: `eviction`, `durability`, `backups`, `modules` (comma-separated)",
       ],
       ["--no-supervisor", "do not start the supervisor"],
       [

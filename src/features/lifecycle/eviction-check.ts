@@ -9,6 +9,7 @@ import {
   type MasterMemory,
 } from "../../cluster/memory-change.ts";
 import { describeModuleRemoval } from "../../cluster/module-change.ts";
+import { describeBackupLoss } from "../../cluster/protections.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { loadContextForRunningNodes, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -17,11 +18,11 @@ import { toMasterMemory } from "../../cluster/redis-status.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { assertDefaultsUnchanged } from "../../engine/actions/changed-defaults.ts";
 
-// Only `up` applies a change that evicts keys, lowers the durability or removes a module. A command that restarts nodes would
-// apply it without asking, and to the replicas first, none of which could then be promoted if it evicts keys.
+// Only `up` applies a change that has one of these risks. A command that restarts nodes would apply it
+// without asking, and to the replicas first, none of which could then be promoted if it evicts keys.
 
 /** The names that `--accept` takes. */
-const RISK_NAMES = ["eviction", "durability", "modules"] as const;
+const RISK_NAMES = ["eviction", "durability", "backups", "modules"] as const;
 type RiskName = (typeof RISK_NAMES)[number];
 
 /** A way in which an edit of `vedette.yaml` can lose data. */
@@ -46,10 +47,11 @@ const RISK_SUMMARIES: Record<RiskName, { effect: string; keys: string }> = {
     effect: "lower the durability",
     keys: "durability, profile, min-replicas-to-write or the number of replicas",
   },
+  backups: { effect: "end the backups", keys: "backup.schedule or backup.pointInTime" },
   modules: { effect: "keep the nodes from starting", keys: "redis.modules" },
 };
 
-/** Lists the risks for the results of `describeEviction`, `describeDurabilityLoss` and `describeModuleRemoval`. */
+/** Lists the risks for their descriptions, such as the result of `describeEviction`. */
 export function toConfigRisks(texts: Record<RiskName, string | null>): ConfigRisk[] {
   return RISK_NAMES.flatMap((name) => (texts[name] === null ? [] : { name, text: texts[name] }));
 }
@@ -98,7 +100,7 @@ export function createRiskRefusal(
 }
 
 /**
- * Throws if applying `vedette.yaml` has one of the risks, or relies on a changed default.
+ * Throws if applying `vedette.yaml` has a risk, or relies on a changed default.
  * @param nodes the nodes that would apply it (default: all)
  */
 export async function assertNoConfigRisks(
@@ -124,6 +126,7 @@ export async function listConfigRisks(ctx: Context, nodes?: readonly NodeId[]): 
   return toConfigRisks({
     eviction: await getEvictionWarning(ctx, nodes),
     durability: describeDurabilityLoss(ctx.runtime.stateDirectory.getAppliedDurability(), ctx.topology),
+    backups: describeBackupLoss(ctx.runtime.stateDirectory.getAppliedProtections(), ctx.topology),
     modules: describeModuleRemoval(ctx.runtime.stateDirectory.getAppliedModules(), ctx.topology),
   });
 }
