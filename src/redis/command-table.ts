@@ -2,7 +2,7 @@ import * as z from "zod";
 import { VedetteError } from "../base/errors.ts";
 import type { ConfLine } from "../config/conf-parser.ts";
 import type { RedisConnection } from "./connection.ts";
-import { findHiddenCommands } from "./hidden-commands.ts";
+import { findInternalCommands } from "./internal-commands.ts";
 
 /** The positions of keys in a command's argv. Position 0 is the command name. */
 type KeySpec =
@@ -37,7 +37,7 @@ const commandEntrySchema = z.tuple(
 const fieldsSchema = z.array(z.unknown());
 
 /**
- * Queries a server for its commands, including the hidden ones that its modules write to an AOF.
+ * Queries a server for its commands, including the internal ones that its modules write to an AOF.
  *
  * @param directives the server's configuration. `COMMAND` reports original names, but an AOF contains the names from `rename-command`.
  */
@@ -46,7 +46,7 @@ export async function readRedisCommandTable(
   directives: readonly ConfLine[] = [],
 ): Promise<RedisCommandTable> {
   const table = parseRedisCommandTable(await redis.call("COMMAND"), directives);
-  if (table.size > 0) return new Map([...table, ...(await findHiddenCommands(redis, table))]);
+  if (table.size > 0) return new Map([...table, ...(await findInternalCommands(redis, table))]);
   throw new VedetteError(
     `reading the command table of ${redis.host}:${redis.port}: COMMAND returned no commands`,
   );

@@ -97,7 +97,7 @@ static void addCommands(void *ctx) {
   addCommand(ctx, "FT.CREATE", createIndex, "write deny-oom", 0, "search");
   addCommand(ctx, "FT._CREATEIFNX", createIndex, "write deny-oom", 0, "search");
   addCommand(ctx, "_FT._CREATEIFNX", createIndex, "write deny-oom internal", 0, "");
-  // As in a version that is older than its hidden twin.
+  // As in a version that is older than its internal twin.
   addCommand(ctx, "FT.DICTADD", doNothing, "write deny-oom", 0, "search");
   addCommand(ctx, "FT._LIST", listIndexes, "readonly", 0, "slow admin search");
   addCommand(ctx, "FT.SEARCH", doNothing, "readonly", 0, "read search");

@@ -5,7 +5,7 @@ import type { RedisConnection } from "./connection.ts";
  * same flags and keys. `COMMAND` omits them (commandVisibleForClient in server.c). From RediSearch 8.0 to 8.12, whose
  * public writes call their twin with an underscore (genericCallUnderscoreVariant), and from RedisBloom 8.12 (rm_topk.c).
  */
-const HIDDEN_COMMANDS: readonly (readonly [hidden: string, twin: string])[] = [
+const INTERNAL_COMMANDS: readonly (readonly [name: string, twin: string])[] = [
   ...`_createifnx _alterifnx _dropindexifx _dropifx _aliasaddifnx _aliasdelifx aliasupdate synupdate dictadd dictdel`
     .split(" ")
     .map((name) => [`_ft.${name}`, `ft.${name}`] as const),
@@ -14,16 +14,16 @@ const HIDDEN_COMMANDS: readonly (readonly [hidden: string, twin: string])[] = [
 ];
 
 /**
- * Returns the hidden commands that a server has. An earlier version of a module has only the public command, and a replica
- * would skip the hidden one, so this asks the server: `ACL DRYRUN` also finds internal commands (aclCommand in acl.c).
+ * Returns the internal commands that a server has. An earlier version of a module has only the public command, and a replica
+ * would skip the internal one, so this asks the server: `ACL DRYRUN` also finds internal commands (aclCommand in acl.c).
  *
  * @param table the commands that the server lists
  */
-export async function findHiddenCommands<Info extends { name: string; flags: readonly string[] }>(
+export async function findInternalCommands<Info extends { name: string; flags: readonly string[] }>(
   redis: Pick<RedisConnection, "callPipelined">,
   table: ReadonlyMap<string, Info>,
 ): Promise<Map<string, Info>> {
-  const candidates = HIDDEN_COMMANDS.flatMap(([name, twinName]): Info[] => {
+  const candidates = INTERNAL_COMMANDS.flatMap(([name, twinName]): Info[] => {
     const twin = table.get(twinName);
     return twin === undefined || table.has(name)
       ? []

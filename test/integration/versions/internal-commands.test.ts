@@ -36,7 +36,7 @@ it("undoes a write between two FT.CREATE commands on Redis 8", async () => {
 
   expect(await master.call("HGET", "book:1", "title")).toBe("Sentinel");
   expect(await master.call("FT._LIST")).toEqual(["titles"]);
-  // A standby must still stop at a hidden command that its version of the module lacks.
+  // A standby must still stop at an internal command that its version of the module lacks.
   const names = [...(await readRedisCommandTable(master)).keys()];
   expect(names.filter((name) => /createifnx|dictadd/.test(name)).toSorted()).toEqual([
     "_ft._createifnx",
