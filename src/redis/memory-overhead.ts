@@ -7,6 +7,8 @@ import { createFieldReader, getServerInfo, type ParsedInfo } from "./info.ts";
 const ENTRY_BYTES = {
   subscription: 165,
   trackedKey: 90,
+  /** Each further client that has read a tracked key. It remains after the client has disconnected. */
+  trackedReader: 42,
   trackedPrefix: 130,
   watchedKey: 115,
   blockingKey: 175,
@@ -43,11 +45,15 @@ export function getMemoryOverheadInfo(info: ParsedInfo) {
  * @param read returns a field of `INFO`, or 0
  */
 export function estimateClientTables(read: (name: string) => number) {
-  const { subscription, trackedKey, trackedPrefix, watchedKey, blockingKey } = ENTRY_BYTES;
+  const { subscription, trackedKey, trackedReader, trackedPrefix, watchedKey, blockingKey } = ENTRY_BYTES;
+  const trackedKeys = read("tracking_total_keys");
   return {
     subscriptions:
       subscription * (read("pubsub_channels") + read("pubsub_patterns") + read("pubsubshard_channels")),
-    tracking: trackedKey * read("tracking_total_keys") + trackedPrefix * read("tracking_total_prefixes"),
+    tracking:
+      trackedKey * trackedKeys +
+      trackedReader * Math.max(0, read("tracking_total_items") - trackedKeys) +
+      trackedPrefix * read("tracking_total_prefixes"),
     watchedKeys: watchedKey * read("total_watched_keys"),
     blockingKeys: blockingKey * read("total_blocking_keys"),
   };

@@ -126,6 +126,28 @@ describe("memory outside keys", () => {
   });
 });
 
+describe("short-lived clients with CLIENT TRACKING", () => {
+  it("names the table that keeps their reads of the same keys", async () => {
+    await write(getCluster(), 5_000, (index) => ["SET", `page:${index}`, "x"]);
+    await takeCensus();
+    const read = (index: number): RedisCommand =>
+      index === 0 ? ["CLIENT", "TRACKING", "on"] : ["GET", `page:${index - 1}`];
+    // Each call has its own connection.
+    while ((await findMemoryFinding()) === null) await write(getCluster(), 5_001, read);
+    for (let more = 0; more < 4; more++) await write(getCluster(), 5_001, read);
+
+    const { message, action } = await waitForFinding(/the CLIENT TRACKING table/);
+    expect(message).not.toContain("no key census explains");
+    expect(action).toContain("stop the client that uses CLIENT TRACKING");
+    const { parts, usedBytes } = (await readTop(getCluster())).master!;
+    expect(parts.tracking).toBeGreaterThan(0.6 * usedBytes);
+    expect(parts.tracking).toBeLessThan(usedBytes);
+    // Changing a key removes its entries.
+    await getCluster().call(MASTER, "FLUSHALL", "SYNC");
+    await waitForRelief();
+  });
+});
+
 describe("a BullMQ queue at maxmemory", () => {
   const getOptions = () => {
     const { host, port, username, password } = getTarget();
