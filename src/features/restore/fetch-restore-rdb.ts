@@ -24,6 +24,7 @@ import { decodeBackupStream, parseEncodingSuffix } from "../backup/encoding/back
 import { STREAM_CHUNK_BYTES, ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-stream.ts";
 import { getUsableLocalBytes } from "../backup/free-space.ts";
 import { isSafetyCopyId } from "../safety-copies/copy-catalog.ts";
+import { adviseOnDataDirectory } from "./data-directory-advice.ts";
 import { DamagedCopyError, fetchSafetyCopy } from "./fetch-copy.ts";
 import { isStoreOutage, tryIncludeHiddenBackups, type BackupStore } from "../backup/store/backup-store.ts";
 import { fetchRdb } from "../backup/verification/fetch-rdb.ts";
@@ -244,7 +245,7 @@ async function convertAofToRdb(
   const manifest = (await readdir(path)).find((each) => each.endsWith(".manifest"));
   if (manifest === undefined)
     throw new VedetteError(`${action}: ${path} does not contain an AOF manifest`, {
-      next: "pass the path of a dump.rdb, or of an appendonlydir from Redis 7 or later",
+      next: await adviseOnDataDirectory(path),
     });
   const name = basename(path);
   // Work on a copy without symlinks: the server may truncate the AOF or write a new base, and through a
@@ -258,7 +259,12 @@ async function convertAofToRdb(
     databases: SCRATCH_DATABASE_COUNT,
     action: `${action}: reading ${path}`,
     signal,
-    appendOnly: { dir: name, file: manifest.replace(/\.manifest$/, ""), commands: LOADER_COMMANDS },
+    // Redis 6 records SCRIPT LOAD, which only compiles a script. The commands that run one stay disabled.
+    appendOnly: {
+      dir: name,
+      file: manifest.replace(/\.manifest$/, ""),
+      commands: [...LOADER_COMMANDS, "SCRIPT"],
+    },
     savesRdb: true,
     settings: [
       ...selectSharedDataLoadingSettings(nodes),

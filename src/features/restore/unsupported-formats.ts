@@ -4,6 +4,9 @@ import { createRefusalError } from "../../base/errors.ts";
 import { isRedisOnlyRdbHeader, type Release } from "../../cluster/version-compatibility.ts";
 import { DataLoadRejectedError, OTHER_SERVER_ADVICE } from "../backup/verification/scratch-server.ts";
 
+export const RESTORABLE_PATH_ADVICE =
+  "pass the path of a dump.rdb, or of an appendonlydir from Redis 7 or later";
+
 /** Redis 7 converts such a file in the same way (aofUpgradePrepare). A restore then runs only its data commands. */
 export const SINGLE_FILE_AOF_ADVICE =
   'copy it into a new directory as appendonly.aof, add a file appendonly.aof.manifest with the line "file appendonly.aof seq 1 type b", and restore that directory';
@@ -20,10 +23,7 @@ export async function assertRdbHeader(action: string, file: string): Promise<voi
       `${action}: the file is a single-file AOF, as Redis 6 writes it`,
       SINGLE_FILE_AOF_ADVICE,
     );
-  throw createRefusalError(
-    `${action}: the file is not an RDB file`,
-    "pass the path of a dump.rdb, or of an appendonlydir from Redis 7 or later",
-  );
+  throw createRefusalError(`${action}: the file is not an RDB file`, RESTORABLE_PATH_ADVICE);
 }
 
 /** Throws an error that names the format of a file that a server has rejected, or `error` itself if the format is unknown. */

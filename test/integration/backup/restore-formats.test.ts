@@ -1,8 +1,9 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
+import { waitForNextSecond } from "../../support/next-second.ts";
 
 const SET_COMMAND = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n";
 /** An RDB file without keys or a checksum. */
@@ -26,6 +27,43 @@ it.each([
   ["VALKEY999", "RDB format of Valkey 9"],
 ])("names the format of a file that starts with %s", async (header, text) => {
   expect(await restoreFile(createRdb(header))).toMatchObject({ code: 1, err: expect.stringContaining(text) });
+});
+
+it("restores an AOF of Redis 6.2, which has the scripts that clients loaded", async () => {
+  const dir = join(cluster.dir, "scripts");
+  mkdirSync(dir);
+  const script = "redis.call('SET', 'planted', 1)";
+  const load = `*3\r\n$6\r\nSCRIPT\r\n$4\r\nLOAD\r\n$${script.length}\r\n${script}\r\n`;
+  writeFileSync(join(dir, "appendonly.aof"), load + SET_COMMAND);
+  writeFileSync(join(dir, "appendonly.aof.manifest"), "file appendonly.aof seq 1 type b\n");
+  for (const argument of [dir, "--commit"])
+    expect(await runVedetteInProcess(cluster.dir, "restore", argument, "--yes")).toMatchObject({ code: 0 });
+  expect(await cluster.call("redis-master", "KEYS", "*")).toEqual(["k"]);
+});
+
+it("advises the newest file in a copy of a data directory", async () => {
+  const { dataDir } = cluster.topology.redis.nodes[0];
+  await cluster.call("redis-master", "SAVE");
+  await waitForNextSecond();
+  await cluster.writeReplicated("only-in-aof", "1");
+  const dir = join(cluster.dir, "copied");
+  // The copy of the RDB file is the later one.
+  for (const name of ["appendonlydir", "dump.rdb"])
+    cpSync(join(dataDir, name), join(dir, name), { recursive: true });
+  const readAdvice = async () =>
+    /pass the path of its (\S+),/.exec(
+      (await runVedetteInProcess(cluster.dir, "restore", dir, "--yes")).err,
+    )?.[1];
+  expect(await readAdvice()).toBe("appendonlydir");
+  await cluster.call("redis-master", "DEL", "only-in-aof");
+  for (const argument of [join(dir, "appendonlydir"), "--commit"])
+    expect(await runVedetteInProcess(cluster.dir, "restore", argument, "--yes")).toMatchObject({ code: 0 });
+  expect(await cluster.call("redis-master", "GETDEL", "only-in-aof")).toBe("1");
+
+  // As after `appendonly no`.
+  for (const name of readdirSync(join(dir, "appendonlydir")))
+    utimesSync(join(dir, "appendonlydir", name), 1, 1);
+  expect(await readAdvice()).toBe("dump.rdb");
 });
 
 it.each([
