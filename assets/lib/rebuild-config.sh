@@ -3,7 +3,7 @@
 # CONF is untrusted. Redis and Sentinel write some values to it without escaping them, such as the run ID in a hello message
 # (rewriteConfigSentinelOption in the Redis source), so a client can add any line. See docs/decisions/rebuild-configuration.md.
 #
-# Reads: CONF, KIND, MASTER_NAME, START_DOWN_AFTER, nl
+# Reads: CONF, KIND, MASTER_NAME, START_DOWN_AFTER, REDIS_SERVER, TLS_CA, nl
 # Sets:  nothing that other files read
 
 # Functions that select the state. `word` holds the words of the current line, without quotes.
@@ -145,10 +145,22 @@ function describe_line(count, part, text, i, character, escaped, trimmed) {
   return "\"" escaped (length(text) > 200 ? "..." : "") "\""
 }'
 
+# verifies_hostnames: succeeds for a Sentinel with TLS of Redis 8.12 or later, whose release candidates have the version 8.11. By
+# default, it takes a node for down if the certificate lacks its address (see cli_tls_option). Earlier versions reject the setting.
+verifies_hostnames() {
+  [ "$KIND" = sentinel ] && [ -n "${TLS_CA:-}" ] || return 1
+  case $("$REDIS_SERVER" --version 2>/dev/null) in
+    'Redis server v='[0-7].* | 'Redis server v=8.'[0-9].* | 'Redis server v=8.10.'*) return 1 ;;
+    'Redis server v='*) return 0 ;;
+    *) return 1 ;;
+  esac
+}
+
 # print_rebuilt_config: prints a message for each dropped line, the line `--`, and the new configuration. Fails if a file cannot
 # be read, and with 3 if a Sentinel's file names no valid master.
 print_rebuilt_config() {
   LC_ALL=C CONF=$CONF awk -v kind="$KIND" -v master_name="$MASTER_NAME" -v min_down_after="${START_DOWN_AFTER:-1500}" \
+    -v verifies_hostnames="$(! verifies_hostnames || echo yes)" \
     "$state_functions$report_functions"'
     function split_line(text) {
       text = line
@@ -169,6 +181,8 @@ print_rebuilt_config() {
       expect_values("client-output-buffer-limit", "normal replica pubsub 0 256mb 64mb 32mb 8mb 60")
       expect_values("sentinel resolve-hostnames", "resolve-hostnames no")
       expect_values("sentinel announce-hostnames", "announce-hostnames no")
+      if ("sentinel tls-verify-hostnames" in expected) verifies_hostnames = ""
+      expect_values("sentinel tls-verify-hostnames", "tls-verify-hostnames no")
       expect_values("save", "")
 
       while ((status = (getline line <(ENVIRON["CONF"]))) > 0) {
@@ -196,6 +210,7 @@ print_rebuilt_config() {
         else if (directive == "sentinel down-after-milliseconds") print directive, master_name, choose_down_after(word[4])
         else if (directive != "replicaof" && !(directive == "appendonly" && directive in state)) print line
       }
+      if (verifies_hostnames) print "sentinel tls-verify-hostnames no"
       if (kind == "sentinel") print_sentinel_state()
       if ("appendonly" in state) print "appendonly", state["appendonly"]
       if ("replicaof" in state) print "replicaof", state["replicaof"]

@@ -9,6 +9,11 @@
 query_timeout=2
 timeout_command=$(command -v timeout)
 
+# From Redis 8.12, redis-cli also verifies the address that it dials, which a certificate for pods or for a renewal need not list.
+# Like the nodes' replication, the scripts verify only the CA. Earlier versions reject this option.
+cli_tls_option=''
+if [ -n "${TLS_CA:-}" ] && "${REDIS_CLI:-false}" --no-verify-hostname --version >/dev/null 2>&1; then cli_tls_option=--no-verify-hostname; fi
+
 proc_net=${KERNEL_NET:-/proc/net}
 trusted_uids='' # empty while the listener check is disabled
 scans_each_query='' # if set, query_server calls scan_listeners itself
@@ -105,7 +110,7 @@ query_server() {
   is_trusted_listener "$1" "$2" || return 1
   query_host=$1 query_port=$2
   shift 2
-  if [ -n "${TLS_CA:-}" ]; then set -- --tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY" "$@"; fi
+  if [ -n "${TLS_CA:-}" ]; then set -- --tls ${cli_tls_option:+"$cli_tls_option"} --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY" "$@"; fi
   if [ -n "${CLI_USER:-}" ]; then set -- --user "$CLI_USER" "$@"; fi
   if [ -s "$secret_file" ]; then
     IFS= read -r REDISCLI_AUTH <"$secret_file" # reread each time, because the password can be rotated

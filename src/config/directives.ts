@@ -10,10 +10,10 @@
  */
 type DirectiveShape = "word" | "line" | "lines";
 
-const MULTI_ARG_DIRECTIVES = `bind latency-tracking-info-percentiles oom-score-adj-values replicaof shutdown-on-sigint
+const MULTI_ARG_DIRECTIVES = `bind io-threads-client-types latency-tracking-info-percentiles oom-score-adj-values replicaof shutdown-on-sigint
   shutdown-on-sigterm`;
 
-const REPEATABLE_DIRECTIVES = "client-output-buffer-limit include loadmodule rename-command save user";
+const REPEATABLE_DIRECTIVES = "client-output-buffer-limit include loadmodule rename-command role save user";
 
 /** Directives that take one argument, from config.c in Redis 7.0. */
 const SINGLE_ARG_DIRECTIVES = `acl-pubsub-default aclfile acllog-max-len active-defrag-cycle-max active-defrag-cycle-min
@@ -86,6 +86,7 @@ const SENTINEL_DIRECTIVES: Record<string, { shape: DirectiveShape; named: boolea
   "notification-script": { shape: "word", named: true },
   "rename-command": { shape: "lines", named: true },
   "resolve-hostnames": { shape: "word", named: false },
+  "tls-verify-hostnames": { shape: "word", named: false },
 };
 
 export type ConfFileKind = "redis" | "sentinel";

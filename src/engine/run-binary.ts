@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { basename } from "node:path";
 import { VedetteError } from "../base/errors.ts";
+import { SKIP_HOSTNAME_OPTION } from "../render/node-start-env.ts";
 import type { ProgramResult } from "../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../runtimes/runtime.ts";
 import { getRedisBinaryEnv } from "../runtimes/shared/os/child-environment.ts";
@@ -98,4 +99,14 @@ function formatLastLines({ stdout, stderr }: { stdout: string; stderr: string })
     .slice(-4)
     .map((line) => `\n  ${line.slice(0, 300)}`)
     .join("");
+}
+
+/** Returns `redis-cli` or `redis-benchmark` with the TLS arguments that accept a node whose certificate lacks its address. */
+export async function withoutHostnameCheck(binary: BinaryInvocation): Promise<BinaryInvocation> {
+  if (binary.tlsArgs.length === 0) return binary;
+  const probe = { ...binary, args: binary.args.filter((arg) => arg !== "--tty") };
+  return runBinary("probing the TLS options", probe, [SKIP_HOSTNAME_OPTION, "--version"]).then(
+    () => ({ ...binary, tlsArgs: [...binary.tlsArgs, SKIP_HOSTNAME_OPTION] }),
+    () => binary,
+  );
 }

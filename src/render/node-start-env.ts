@@ -142,6 +142,9 @@ export function buildTlsEnv({ ca, cert, key }: TlsFiles): Record<string, string>
   return { TLS_CA: ca, TLS_CERT: cert, TLS_KEY: key };
 }
 
+/** Makes the tools of Redis 8.12 verify only the CA, like earlier ones, which reject it. See `assets/lib/redis-cli.sh`. */
+export const SKIP_HOSTNAME_OPTION = "--no-verify-hostname";
+
 /** Returns the TLS arguments for `redis-cli` and `redis-benchmark`. */
 export function buildRedisCliTlsArgs({ ca, cert, key }: TlsFiles): string[] {
   return ["--tls", "--cacert", ca, "--cert", cert, "--key", key];

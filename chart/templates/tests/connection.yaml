@@ -28,7 +28,7 @@ spec:
           query() {
             timeout 5 {{ .Values.engine }}-cli
             {{- if and .Values.auth.enabled (eq .Values.auth.mode "acl") }} --user operator{{ end }}
-            {{- if .Values.tls.existingSecret }} --tls --cacert /tls/ca.crt{{ end }} "$@" 2>&1 | tr -d '\r'
+            {{- if .Values.tls.existingSecret }} --tls --cacert /tls/ca.crt --sni {{ $name }}-master{{ end }} "$@" 2>&1 | tr -d '\r'
           }
           port={{ include "vedette.port" (dict "root" . "component" "redis") }}
           check() {

@@ -6,6 +6,7 @@ import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
 import { listAllNodes, type Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContext, withRunningAddresses } from "../../terminal/open-context.ts";
+import { withoutHostnameCheck } from "../../engine/run-binary.ts";
 import { runRedisCli, buildRedisCliCommand } from "../../terminal/redis-cli.ts";
 
 /** Implements `vedette connect`: opens redis-cli on a node selected by name or by `--role`. */
@@ -33,7 +34,7 @@ async function connectToNode(
   const selected = selectConnectionTarget(ctx.topology, await observeCluster(ctx), request);
   io.log(selected.description);
   const terminal = process.stdin.isTTY && process.stdout.isTTY;
-  const binary = await ctx.runtime.binaries.resolve("redis-cli", { terminal });
+  const binary = await withoutHostnameCheck(await ctx.runtime.binaries.resolve("redis-cli", { terminal }));
   return runRedisCli(
     buildRedisCliCommand(binary, requireNode(ctx.topology, selected.node), ctx.access, passthroughArgs),
   );

@@ -21,6 +21,7 @@ import {
   getLocalConnectHost,
   buildRedisCliTlsArgs,
   buildTlsEnv,
+  SKIP_HOSTNAME_OPTION,
   buildContainerStartEnv,
   CONTAINER_PID_FILE,
   CONTAINER_RESTART_DELAY_SECONDS,
@@ -242,13 +243,18 @@ export function formatPublishedPort(bindEntry: string, port: number): string {
  * every local user can read process arguments.
  */
 function createHealthcheck(topology: Topology, node: ClusterNode): ComposeMapping {
+  const binary = getEngineBinaryName(topology.engine, "redis-cli");
+  const skipName = `$$(${binary} ${SKIP_HOSTNAME_OPTION} --version >/dev/null 2>&1 && echo ${SKIP_HOSTNAME_OPTION})`;
+  // A generated certificate lists the address.
+  const hasOwnCertificate = topology.security.tls?.providedFiles != null;
   const options = [
     ...(hasAclUsers(topology) ? ["--user", "operator"] : []),
     ...(topology.security.tls === null ? [] : buildRedisCliTlsArgs(CONTAINER_TLS_FILES)),
+    ...(hasOwnCertificate ? [skipName] : []),
   ];
   const auth = isAuthEnabled(topology) ? `REDISCLI_AUTH=$$(cat ${REDIS_PASSWORD_SECRET.file}) ` : "";
   const guard = isAuthEnabled(topology) ? buildServerStartedGuard(topology) : "";
-  const cli = [getEngineBinaryName(topology.engine, "redis-cli"), ...options].join(" ");
+  const cli = [binary, ...options].join(" ");
   return {
     // The exit code of `redis-cli` does not distinguish `PONG` from errors such as `NOAUTH` or `LOADING`.
     test: [

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import type { Finding } from "../../../src/cluster/finding.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import { ConnectionPool } from "../../../src/redis/connection-pool.ts";
-import { waitForHealthSuccess, runVedetteInProcess } from "../../support/cli.ts";
+import { waitForHealthSuccess, runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
 import {
   CERT_MANAGER_DEFAULTS,
   issueCertificateChain,
@@ -97,6 +97,9 @@ it("renews and restarts with a server-only certificate if the present one lacks 
   expect(up.code, up.err).toBe(0);
   expect(up.err).toContain("not valid for 127.0.0.1");
   await waitForHealthSuccess(cluster.dir);
+  // The Sentinel and the tools of Redis 8.12 verify the address by default.
+  expect(await runVedetteAsync(cluster.dir, "connect-master", "--", "PING")).toMatchObject({ out: "PONG\n" });
+  expect(await run("switchover", "--yes")).toMatchObject({ code: 0 });
 });
 
 /** Returns the distinct certificate findings of a command, as `SEVERITY CODE`. */

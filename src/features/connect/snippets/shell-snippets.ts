@@ -55,6 +55,7 @@ function listAccessArgs({ auth, tls }: ClientConnectionConfig): string[] {
     ...(auth === null ? [] : ["--no-auth-warning"]),
     ...(auth?.username == null ? [] : ["--user", quoteIfNeeded(auth.username)]),
     ...(tls === null ? [] : ["--tls", "--cacert", quoteIfNeeded(tls.ca)]),
+    ...(tls?.serverName === undefined ? [] : ["--sni", quoteIfNeeded(tls.serverName)]),
     ...(tls?.client == null
       ? []
       : ["--cert", quoteIfNeeded(tls.client.cert), "--key", quoteIfNeeded(tls.client.key)]),

@@ -6,7 +6,7 @@ import { withNodeConnection, withTaskLock, type Context } from "../../../engine/
 import { assertMemoryHeadroom } from "../../../engine/memory-headroom.ts";
 import { observeCluster, requireMaster } from "../../../engine/observe-cluster.ts";
 import { assertOperationAllowed, requireMajorityMasterNode } from "../../../engine/preconditions.ts";
-import { runBinary } from "../../../engine/run-binary.ts";
+import { runBinary, withoutHostnameCheck } from "../../../engine/run-binary.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
 import {
@@ -68,7 +68,7 @@ export async function runBenchmark(
       next: "omit --read-replicas to benchmark only the master",
     });
   }
-  const program = await ctx.runtime.binaries.resolve("redis-benchmark");
+  const program = await withoutHostnameCheck(await ctx.runtime.binaries.resolve("redis-benchmark"));
   return withTaskLock(ctx, "benchmark", async () => {
     await withNodeConnection(
       ctx,
