@@ -80,7 +80,7 @@ ready-build:
 ready-lint:
 	@scripts/bootstrap.sh lint
 ready-test:
-	@scripts/bootstrap.sh test $(needs) $(TEST_SERVER)
+	@scripts/bootstrap.sh test $(needs) $(filter-out /%,$(TEST_SERVER))
 
 .PHONY: docs screenshots
 docs: site/node_modules/.package-lock.json ## Development: Build the documentation site into site/dist/ (ARGS=dev serves it with live reload)

@@ -34,7 +34,7 @@ const lacksRoot = (area) => AREAS[area].needsRoot === true && !IS_ROOT;
 /** Installs what the areas need, and builds Vedette. Returns false if no test can run. */
 function install(areas) {
   const needs = new Set(areas.filter((area) => !lacksRoot(area)).flatMap((area) => AREAS[area].needs));
-  if (process.env.TEST_SERVER) needs.add(process.env.TEST_SERVER);
+  if (/^\w/.test(process.env.TEST_SERVER ?? "")) needs.add(process.env.TEST_SERVER);
   return spawnSync(BOOTSTRAP, ["test", ...needs], { stdio: "inherit" }).status === 0;
 }
 

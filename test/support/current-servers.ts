@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { delimiter, join, resolve } from "node:path";
+import { delimiter, isAbsolute, join, resolve } from "node:path";
 
 /** A recent Redis or Valkey release that scripts/bootstrap.sh installs from conda-forge. */
 export interface CurrentServer {
@@ -10,23 +10,24 @@ export interface CurrentServer {
   yaml: string;
 }
 
-function describeServer(name: string, condaPackage: string): CurrentServer {
-  const binDir = resolve("node_modules/.cache", condaPackage, "bin");
+function describeServer(name: string, binDir: string): CurrentServer {
   return { name, binDir, yaml: `binaries: ${JSON.stringify(binDir)}\n` };
 }
 
-export const REDIS_8 = describeServer("Redis 8.8", "redis-server");
-export const VALKEY_9 = describeServer("Valkey 9.1", "valkey-server");
+export const REDIS_8 = describeServer("Redis 8.8", resolve("node_modules/.cache/redis-server/bin"));
+export const VALKEY_9 = describeServer("Valkey 9.1", resolve("node_modules/.cache/valkey-server/bin"));
 export const CURRENT_SERVERS = [REDIS_8, VALKEY_9];
 
 /**
- * Returns the server that `TEST_SERVER` selects, or null for the one on PATH.
+ * Returns the server that `TEST_SERVER` selects by its name or by the absolute path of its binaries, or null for the one on PATH.
  * @throws if the name is unknown
  */
 export function getSelectedServer(env = process.env): CurrentServer | null {
   const servers: Record<string, CurrentServer> = { "redis-8": REDIS_8, "valkey-9": VALKEY_9 };
-  const server = env["TEST_SERVER"] ? servers[env["TEST_SERVER"]] : null;
-  if (server === undefined) throw new Error(`TEST_SERVER must be ${Object.keys(servers).join(" or ")}`);
+  const { TEST_SERVER: name = "" } = env;
+  const server = name === "" ? null : isAbsolute(name) ? describeServer(name, name) : servers[name];
+  if (server === undefined)
+    throw new Error(`TEST_SERVER must be ${Object.keys(servers).join(", ")} or an absolute directory`);
   return server;
 }
 
@@ -39,7 +40,9 @@ export function putSelectedServerOnPath(): void {
   if (server === null) return;
   if (!existsSync(join(server.binDir, "redis-server")))
     throw new Error(
-      `${server.name} is not installed: run scripts/bootstrap.sh test ${process.env["TEST_SERVER"]}`,
+      isAbsolute(server.name)
+        ? `TEST_SERVER: ${server.binDir} has no redis-server`
+        : `${server.name} is not installed: run scripts/bootstrap.sh test ${process.env["TEST_SERVER"]}`,
     );
   process.env["PATH"] = `${server.binDir}${delimiter}${process.env["PATH"]}`;
 }
