@@ -22,6 +22,12 @@ export interface SyncRequest {
 const MAX_HANDSHAKE_BYTES = 16 * 1024;
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
+/**
+ * The `REPLCONF` options that bind the master to nothing. A replica continues without any other one, as with an older master, but would
+ * rely on it after `OK`: with `compression` (Redis 8.10), it decompresses the stream.
+ */
+const HARMLESS_OPTIONS = new Set(["listening-port", "ip-address", "capa", "version"]);
+
 /** Listens on a free port for the fed node, and passes on each `PSYNC` that follows the replication password. */
 export async function listenForReplica(
   { topology, secrets }: Context,
@@ -74,6 +80,12 @@ function runHandshake(
     if (name === "replconf" && args[0] === "listening-port")
       isExpectedNode = Number(args[1]) === expected.port;
     if (name === "ping") socket.write("+PONG\r\n");
+    else if (
+      isAuthenticated &&
+      name === "replconf" &&
+      !args.every((arg, i) => i % 2 === 1 || HARMLESS_OPTIONS.has(arg))
+    )
+      socket.write("-ERR Unrecognized REPLCONF option\r\n");
     else if (isAuthenticated && (name === "auth" || name === "replconf")) socket.write("+OK\r\n");
     else if (isAuthenticated && isExpectedNode && name === "psync") {
       clearTimeout(timer);
