@@ -126,7 +126,7 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- end }}
 {{- end }}
 
-{{- range regexFindAll `"(bind|cluster-enabled|daemonize|dir|include|logfile|pidfile|port|replicaof|slaveof|supervised)":` (dig "redis" "config" dict .Values.config | toRawJson) -1 }}
+{{- range regexFindAll `"(backupdirname|bind|cluster-enabled|daemonize|dir|include|logfile|pidfile|port|preload-file|replicaof|slaveof|supervised)":` (dig "redis" "config" dict .Values.config | toRawJson) -1 }}
 {{- $errors = append $errors (printf "config.redis.config.%s: Vedette manages each node's role, address and files. Remove this directive" (trimAll `":` .)) }}
 {{- end }}
 

@@ -37,6 +37,8 @@ describe("directives", () => {
     ['"x\\nport": 1', "3:5 redis.config.x\\nport: is not a valid directive name"],
     ["appendonly: always", "3:17 redis.config.appendonly: must be one of yes, no"],
     ["rdbcompression: lz4", "3:21 redis.config.rdbcompression: must be yes or no"],
+    ["preload-file: rdb:/old.rdb", "3:5 redis.config.preload-file: is managed by Vedette and cannot be set"],
+    ["tls-alt-key-file-pass: x", "3:5 redis.config.tls-alt-key-file-pass: would expose the passphrase"],
     ["forkless-policy: prefer-forkless", "3:22 redis.config.forkless-policy: must be require-fork"],
     [
       "maxmemory: [1gb, 2gb]",

@@ -1,4 +1,4 @@
-import { advise, setting, type Advice } from "../base/remedy.ts";
+import { advise, setting, vedette, type Advice } from "../base/remedy.ts";
 import {
   normalizeDirectiveName,
   getDirectiveValueFormat,
@@ -31,9 +31,12 @@ const RESERVED_COMMON: Record<string, Advice> = {
 
 const RESERVED_REDIS: Record<string, Advice> = {
   ...RESERVED_COMMON,
+  backupdirname: advise`use ${vedette`backup`}, because the server's own backups could replace the node's files`,
   "cluster-enabled": "Redis Cluster is not supported; Vedette runs one master with replicas and Sentinels",
   dir: advise`set ${setting("redis.dataDir")}, or dataDir under ${setting("redis.nodes")}`,
   port: advise`set ${setting("redis.port")}, or port under ${setting("redis.nodes")}`,
+  // Redis 8.10 loads that file at every start, and deletes the AOF.
+  "preload-file": advise`remove it, and load that file once with ${vedette`restore FILE`}`,
   "replica-announce-ip": ANNOUNCE_HINT,
   "replica-announce-port": ANNOUNCE_HINT,
   replicaof: MASTER_ROLE_HINT,
@@ -68,7 +71,11 @@ const RESERVED_SENTINEL: Record<string, Advice> = {
 /**
  * Directives that are rejected because they would put a plaintext passphrase into readable generated files.
  */
-const SECRET_DIRECTIVES: ReadonlySet<string> = new Set(["tls-key-file-pass", "tls-client-key-file-pass"]);
+const SECRET_DIRECTIVES: ReadonlySet<string> = new Set([
+  "tls-key-file-pass",
+  "tls-client-key-file-pass",
+  "tls-alt-key-file-pass",
+]);
 
 /**
  * A regex source, to be matched case-insensitively, for the names of settings that hold a password in

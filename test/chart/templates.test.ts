@@ -521,6 +521,7 @@ describe("Helm chart", () => {
       },
       /config\.redis\.config\.dir: [^]*config\.redis\.nodes: /,
     ],
+    [{ config: { redis: { config: { "preload-file": "rdb:/old.rdb" } } } }, /preload-file: .*Remove/],
     [{ config: { redis: { config: { rdbcompression: "lz4" } } } }, /rdbcompression must be yes or no/],
     [
       { config: { redis: { nodes: { "redis-1": { config: { "forkless-policy": ["prefer-forkless"] } } } } } },

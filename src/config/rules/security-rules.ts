@@ -29,6 +29,8 @@ const MANAGED_TLS_DIRECTIVES = new Set([
   "tls-ca-cert-file",
   "tls-ca-cert-dir",
   "tls-auth-clients",
+  "tls-alt-cert-file",
+  "tls-alt-key-file",
 ]);
 
 /**
