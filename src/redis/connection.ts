@@ -38,6 +38,8 @@ export interface ConnectOptions extends ConnectionTarget {
    * Aborts a pending connection attempt, which would otherwise keep the process alive even with `background`.
    */
   signal?: AbortSignal;
+  /** The names under which the server offers renamed commands, by their uppercase names. */
+  commandNames?: Readonly<Record<string, string>>;
   /** The timeout for connecting and the default timeout for each command, in ms. */
   timeoutMs: number;
 }
@@ -209,6 +211,7 @@ class IoredisConnection implements RedisConnection {
   private readonly redis: Redis;
   private timeoutMs = 0;
   private background = false;
+  private readonly commandNames: ConnectOptions["commandNames"];
   /** The two steps of `open`, which a second call continues. */
   private handshake: Promise<void> | null = null;
   private login: Promise<unknown> | null = null;
@@ -228,6 +231,7 @@ class IoredisConnection implements RedisConnection {
     this.host = options.host;
     this.port = options.port;
     this.tls = options.tls;
+    this.commandNames = options.commandNames;
     this.isHandshaking = options.tls != null;
     this.resetReplySize = limitReplySize(redis);
     redis.on("error", (error: unknown) => {
@@ -281,7 +285,7 @@ class IoredisConnection implements RedisConnection {
     return this.awaitWithTimeout(
       timeoutMs,
       formatCommandName(command, args),
-      this.redis.call(command, ...args),
+      this.redis.call(this.getServerName(command), ...args),
     );
   }
 
@@ -293,6 +297,10 @@ class IoredisConnection implements RedisConnection {
     return this.sendPipeline("callBuffer", commands, timeoutMs);
   }
 
+  private getServerName(command: string): string {
+    return this.commandNames?.[command] ?? command;
+  }
+
   private async sendPipeline(
     method: "call" | "callBuffer",
     commands: RedisCommand[],
@@ -302,13 +310,13 @@ class IoredisConnection implements RedisConnection {
     if (first === undefined) return [];
     const [name, ...rest] = first;
     if (commands.length === 1) {
-      const reply = this.redis[method](name, ...rest);
+      const reply = this.redis[method](this.getServerName(name), ...rest);
       return [
         await this.awaitWithTimeout(timeoutMs, formatCommandName(name, rest), reply).catch(requireReplyError),
       ];
     }
     const pipeline = this.redis.pipeline();
-    for (const [command, ...args] of commands) pipeline[method](command, ...args);
+    for (const [command, ...args] of commands) pipeline[method](this.getServerName(command), ...args);
     const action = `${formatCommandName(name, rest)} and ${commands.length - 1} more commands on`;
     const results = (await this.awaitWithTimeout(timeoutMs, action, pipeline.exec())) ?? [];
     const replies = results.map(([error, value], index) => {

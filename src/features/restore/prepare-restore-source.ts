@@ -26,6 +26,7 @@ import { computeLoadFingerprint } from "../backup/verification/load-fingerprint.
 import { verifyRdb } from "../backup/verification/verify-rdb.ts";
 import { InsufficientMemoryError } from "../backup/verification/scratch-memory.ts";
 import { withScratchServer } from "../backup/verification/scratch-server.ts";
+import { SCRATCH_COMMAND_NAMES } from "../backup/verification/hidden-commands.ts";
 import {
   getRequiredDatabaseCount,
   selectSharedDataLoadingSettings,
@@ -236,11 +237,11 @@ async function persistExpiredKeys(
   await rename(rdb, join(dir, file));
   const commands = Object.keys(keys).flatMap((db) => [
     ["SELECT", db.slice(2)],
-    ["EVAL", PERSIST_EXPIRED_SCRIPT, "0"],
+    [SCRATCH_COMMAND_NAMES.EVAL, PERSIST_EXPIRED_SCRIPT, "0"],
   ]);
   await appendFile(join(dir, file), Buffer.concat(commands.map(encodeRespCommand)));
   // `checkRdbIntegrity` has checked that no other commands follow the RDB data.
-  const appendOnly = { dir: null, file, commands: ["EVAL", "SAVE"] };
+  const appendOnly = { dir: null, file, commands: ["SAVE"] };
   const scratchOptions = {
     rdb,
     databases: size.databases,

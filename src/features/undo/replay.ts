@@ -14,6 +14,7 @@ import { assertLocalFreeSpace } from "../backup/free-space.ts";
 import { DamagedBackupError, fetchStoredFile } from "../backup/verification/fetch-rdb.ts";
 import { getDatabaseCount } from "../backup/verification/load-settings.ts";
 import { DataLoadRejectedError, withScratchServer } from "../backup/verification/scratch-server.ts";
+import { SCRATCH_COMMAND_NAMES } from "../backup/verification/hidden-commands.ts";
 import { sendBatch, sendBatchOrThrow } from "../restore/keys/key-batches.ts";
 import { checkRdbIntegrity } from "../restore/prepare-restore-source.ts";
 import { ArchiveFollower, type ArchiveRequest } from "./archive-follower.ts";
@@ -34,7 +35,7 @@ export interface ReplayRequest extends ArchiveRequest {
 }
 
 /** What the replay needs besides the commands that read and write data. Its AOF is checked to contain no others. */
-const REPLAY_COMMANDS = ["EVAL", "FCALL", "CONFIG", "COMMAND", "MEMORY"];
+const REPLAY_COMMANDS = ["CONFIG", "COMMAND", "MEMORY"];
 /** The default of Redis. The archive can be older than a lower setting. */
 const MIN_DATABASE_COUNT = 16;
 
@@ -141,7 +142,7 @@ class AofEncoder implements ReplaySink {
 
   call(call: ScriptCall): void {
     const args = call.map((arg) => (typeof arg === "number" ? String(arg) : arg));
-    this.parts.push(encodeRespCommand(["FCALL", REPLAY_FUNCTION, "0", ...args]));
+    this.parts.push(encodeRespCommand([SCRATCH_COMMAND_NAMES.FCALL, REPLAY_FUNCTION, "0", ...args]));
   }
 
   run({ name, db, command: { argv, chunk, chunkOffset, start, end } }: ArchivedWrite): void {

@@ -1,7 +1,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { runVedetteInProcess } from "../../support/cli.ts";
+import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
+import { runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 
 const SET_COMMAND = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n";
@@ -40,4 +41,28 @@ it.each([
   for (const argument of [join(cluster.dir, "old"), "--commit"])
     expect(await runVedetteInProcess(cluster.dir, "restore", argument, "--yes")).toMatchObject({ code: 0 });
   expect(await cluster.call("redis-master", "GET", "k")).toBe("v");
+});
+
+it("runs no script or MIGRATE that an RDB file of Valkey 9.2 contains", async () => {
+  const { port } = cluster.topology.redis.nodes[0];
+  for (const command of [
+    ["EVAL", "redis.call('SET', 'planted', 1)", "0"],
+    ["MIGRATE", "127.0.0.1", String(port), "planted", "0", "1000", "COPY"],
+  ]) {
+    const inline = [["SET", "planted", "1"], command].map((each) => `\xf2${encodeRespCommand(each)}`);
+    expect(await restoreFile(createRdb(`VALKEY081${inline.join("")}`))).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(`contains the command ${command[0]}|RDB format of Valkey 9|RDB version 81`),
+    });
+    expect(await cluster.call("redis-master", "EXISTS", "planted")).toBe(0);
+  }
+});
+
+it("offers only read-only scripts, and no MIGRATE, in the temporary server of an RDB file", async () => {
+  const file = join(cluster.dir, "old/dump.rdb");
+  writeFileSync(file, createRdb("REDIS0009"), "latin1");
+  const inspect = async (...command: string[]) =>
+    (await runVedetteAsync(cluster.dir, "restore", file, "--inspect", "--", ...command)).out;
+  expect(await inspect("EVAL", "return 7", "0")).toBe("7\n");
+  expect(await inspect("MIGRATE")).toContain("unknown command");
 });

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
 import { mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -20,6 +21,7 @@ import { findExitError } from "../../../runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import type { Workspace } from "../../../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
+import { hideUnsafeCommands, SCRATCH_COMMAND_NAMES } from "./hidden-commands.ts";
 import { selectSharedDataLoadingSettings } from "./load-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import {
@@ -97,11 +99,14 @@ export async function withScratchServer<T>(
   const dir = dirname(rdb);
   const binary = await binaries.resolve("redis-server", { dir, expendable: true });
   const { nodes } = ctx.topology.redis;
-  const settings = await restrictForAof(
+  const restricted = await restrictForAof(
     ctx,
     options,
     withModulePaths(options.settings ?? selectSharedDataLoadingSettings(nodes), binary),
   );
+  // An empty server shows which commands the binary has.
+  const hasData = appendOnly !== undefined || existsSync(rdb);
+  const settings = hasData ? hideUnsafeCommands(restricted) : restricted;
   const conf = join(dir, "scratch.conf");
   // A server with another user starts in the directory, and may be unable to open it by its path.
   const dropsRoot = dropsRootForServers(ctx.topology, process.geteuid?.());
@@ -129,7 +134,7 @@ export async function withScratchServer<T>(
       shortage = error;
       void server?.stop();
     });
-    const redis = await waitUntilLoaded(ctx, server, socket, options);
+    const redis = await waitUntilLoaded(ctx, server, socket, options, hasData ? SCRATCH_COMMAND_NAMES : {});
     try {
       const { usesImages } = RUNTIME_TRAITS[ctx.topology.runtime];
       const result = await work(redis, usesImages ? join(dir, SOCKET) : socket);
@@ -205,7 +210,7 @@ async function restrictForAof(
 
 function createForbiddenCommandError(action: string, command: string): VedetteError {
   return new DataLoadRejectedError(
-    `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
+    `${action}: the file contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
     {
       next: advise`check who can write to that location, then restore an earlier time or a backup (${vedette`backup list`}); if it is a module command, load the module (${setting("redis.config.loadmodule")})`,
     },
@@ -290,7 +295,7 @@ export function createScratchExitError(
   // Valkey's Lua module also logs "unknown command" at startup, without the words "append only file".
   const aofError = output
     .split("\n")
-    .findLast((line) => /append only file/.test(line) && /unknown command/i.test(line));
+    .findLast((line) => /append only file|inline command/.test(line) && /unknown command/i.test(line));
   const command = /unknown command '([^']*)'/i.exec(aofError ?? "")?.[1];
   if (command !== undefined) return createForbiddenCommandError(action, command);
   const version = /Can't handle RDB format version (\d+)/.exec(output)?.[1];
@@ -353,6 +358,7 @@ async function waitUntilLoaded(
   server: ScratchProcess,
   path: string,
   options: ScratchServerOptions,
+  commandNames: Readonly<Record<string, string>>,
 ): Promise<RedisConnection> {
   const { action, signal } = options;
   return pollIndefinitely({ intervalMs: 50, signal }, async () => {
@@ -362,6 +368,7 @@ async function waitUntilLoaded(
       host: "127.0.0.1",
       port: 0,
       path,
+      commandNames,
       timeoutMs: stretchTimeout(CONNECT_TIMEOUT_MS),
     }).catch(() => null);
     if (redis === null) return null;
