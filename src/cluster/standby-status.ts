@@ -67,6 +67,8 @@ export interface StandbyProgress {
    * `error` says why the last comparison has failed. Absent if the source has saved none.
    */
   credentials?: { differing: string[]; wereSame: boolean; error?: string | undefined } | undefined;
+  /** Some of the hashes that have lost a field since the last reload, through a defect of Redis before 8.12. */
+  damagedKeys?: string[] | undefined;
 }
 
 /** Makes a cluster a standby, or records that it was promoted. */

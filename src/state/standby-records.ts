@@ -63,6 +63,7 @@ export const STANDBY_PROGRESS_RECORD: StateRecord<StandbyProgress> = {
     credentials: z
       .object({ differing: z.array(z.string()), wereSame: z.boolean(), error: z.string().optional() })
       .optional(),
+    damagedKeys: z.array(z.string()).optional(),
   }),
   merge: (preferred, other) => (other.at > preferred.at ? other : preferred),
 };

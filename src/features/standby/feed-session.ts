@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { randomUUID } from "node:crypto";
 import { promisify } from "node:util";
+import { readPersists, type Persist } from "../../redis/dropped-persists.ts";
 import type { ArchiveChain, ChainSegment } from "../archive/archive-chain.ts";
 import {
   fetchStoredFile,
@@ -33,6 +34,8 @@ export class FeedSession {
   sentBytes: number;
   committedBytes: number;
   readonly chainId: string;
+  /** The `HPERSIST` commands that have been sent, until the feeder has checked their effect. */
+  readonly persists: Persist[][] = [];
   private isInTransaction = false;
   private readonly closed = new AbortController();
   private readonly write: (data: Buffer | string) => Promise<void>;
@@ -87,7 +90,11 @@ export class FeedSession {
    *
    * @param beforeSegment throws to stop
    */
-  async sendSegments(index: IndexedChain, rules: CommandRules, beforeSegment: () => void): Promise<void> {
+  async sendSegments(
+    index: IndexedChain,
+    rules: CommandRules,
+    beforeSegment: () => Promise<void>,
+  ): Promise<void> {
     const { segments, skippedBytes } = selectRemainingSegments(index.segments, this.sentBytes);
     const source = this.getSource();
     const done = new AbortController();
@@ -103,7 +110,7 @@ export class FeedSession {
       });
     try {
       for (const [number, segment] of segments.entries()) {
-        beforeSegment();
+        await beforeSegment();
         const { path, finished } = download(segment);
         await finished;
         let bytes = 0;
@@ -128,7 +135,7 @@ export class FeedSession {
     start: number,
     rules: CommandRules,
   ): Promise<void> {
-    const { end, committedEnd, isInTransaction, problem } = await screenSegment(
+    const { end, committedEnd, isInTransaction, hasPersist, problem } = await screenSegment(
       file,
       { start, isInTransaction: this.isInTransaction },
       rules,
@@ -142,6 +149,8 @@ export class FeedSession {
     if (committedEnd !== null) this.committedBytes = this.sentBytes + committedEnd - start;
     this.sentBytes += end - start;
     this.isInTransaction = isInTransaction;
+    if (hasPersist)
+      this.persists.push(...(await Array.fromAsync(readPersists(readFileChunks(file.path, start, end)))));
     if (problem !== null) throw problem;
   }
 }

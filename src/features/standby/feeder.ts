@@ -2,8 +2,19 @@ import { isDeepStrictEqual } from "node:util";
 import type { Address } from "../../cluster/snapshot.ts";
 import { PARKED_ADDRESS, type StandbyProgress } from "../../cluster/standby-status.ts";
 import type { RedisNode } from "../../config/topology.ts";
-import { requireNode, withPooledConnections, type Context } from "../../engine/context.ts";
+import {
+  requireNode,
+  withNodeConnection,
+  withPooledConnections,
+  type Context,
+} from "../../engine/context.ts";
 import { WakeableSleep } from "../../engine/wakeable-sleep.ts";
+import {
+  addDroppedPersists,
+  describeDroppedPersists,
+  dropsLatePersists,
+  findDroppedPersists,
+} from "../../redis/dropped-persists.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
 import { getCommandBytes, type ArchiveChain } from "../archive/archive-chain.ts";
 import { toStandbyProblem } from "./classify-problem.ts";
@@ -31,6 +42,9 @@ const INTERVAL_MS = { pass: 250, manifest: 750, listing: 5_000, credentials: 10_
 /** After a failure, the feeder waits this many times the attempt's duration, because a base file can take minutes to download. */
 const RETRY = { factor: 2, minMs: 2_000 };
 
+/** Bounds the memory of a long transfer. */
+const MAX_UNCHECKED_BATCHES = 50;
+
 type LocatedNode = NodeReading & StandbyNode & { place: ChainPosition | null };
 
 /** Feeds one node from the source's archive, and makes the other nodes replicate from it. See docs/decisions/standby.md. */
@@ -44,6 +58,7 @@ export class Feeder {
   };
   private progress: StandbyProgress | null = null;
   private credentials: StandbyProgress["credentials"];
+  private damagedKeys: string[] = [];
   private latest: ArchiveChain | null = null;
   private archiveProblem: StandbyProblem | null = null;
   private fed: LocatedNode | null = null;
@@ -72,6 +87,7 @@ export class Feeder {
     const { store } = ctx.runtime;
     this.progress = await store.read(STANDBY_PROGRESS_RECORD);
     this.credentials = this.progress?.credentials;
+    this.damagedKeys = this.progress?.damagedKeys ?? [];
     const { address, server } = await listenForReplica(ctx, node, (request) => {
       this.request?.socket.destroy();
       this.session?.close();
@@ -257,6 +273,7 @@ export class Feeder {
         this.ctx.report(`${id} loads the archive chain ${chain.id}`);
       });
       await this.waitForLoad(session, chain);
+      this.damagedKeys = [];
     });
   }
 
@@ -290,10 +307,28 @@ export class Feeder {
     const open = session;
     this.startTransfer(open, false, async () => {
       this.rules ??= await readCommandRules(this.ctx, this.node);
-      await open.sendSegments(await this.archive.index(chain), this.rules, () =>
-        assertFitsMemory(this.fed?.usedBytes ?? 0, this.fed?.maxMemoryBytes ?? 0, chain),
-      );
+      await open
+        .sendSegments(await this.archive.index(chain), this.rules, async () => {
+          assertFitsMemory(this.fed?.usedBytes ?? 0, this.fed?.maxMemoryBytes ?? 0, chain);
+          if (open.persists.length >= MAX_UNCHECKED_BATCHES) await this.checkPersists(open);
+        })
+        .finally(() => this.checkPersists(open));
     });
+  }
+
+  /** Waits until the node has applied what the session has sent, and records the hashes that have lost a field. */
+  private async checkPersists(session: FeedSession): Promise<void> {
+    const batches = session.persists.splice(0);
+    if (batches.length === 0 || this.fed === null || !dropsLatePersists(this.fed.server)) return;
+    while (!session.isClosed && (this.fed?.place?.bytes ?? 0) < session.committedBytes)
+      await this.ctx.clock.sleep(INTERVAL_MS.pass / 5);
+    for (const persists of batches) {
+      const found = await withNodeConnection(this.ctx, this.node, (redis) =>
+        findDroppedPersists(redis, persists),
+      );
+      if (found.length > 0) this.ctx.report(`warning: ${describeDroppedPersists(found)}`, { level: "warn" });
+      this.damagedKeys = addDroppedPersists(this.damagedKeys, found);
+    }
   }
 
   /** Runs a transfer in the background. A node that closes its connection is no problem, because it connects again. */
@@ -336,6 +371,7 @@ export class Feeder {
       isReloading: this.transfer?.isBase === true,
       problem,
       credentials: this.credentials,
+      ...(this.damagedKeys.length > 0 && { damagedKeys: this.damagedKeys }),
     };
     if (problem?.message !== previous?.problem?.message)
       ctx.report(problem === null ? "the standby continues" : `the standby has stopped: ${problem.message}`);

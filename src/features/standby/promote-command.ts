@@ -1,6 +1,7 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
+import { describeDroppedPersists } from "../../redis/dropped-persists.ts";
 import { isKubernetesRuntime } from "../../runtimes/kubernetes/kubernetes-runtime.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContext } from "../../terminal/open-context.ts";
@@ -35,14 +36,15 @@ export async function runPromoteCommand(invocation: Invocation): Promise<number>
 
 function renderPromotion(
   name: string,
-  { source, master, completeUntil, lastWriteAt, fenceProblem }: PromotionResult,
+  { source, master, completeUntil, lastWriteAt, fenceProblem, damagedKeys }: PromotionResult,
 ): string {
   const format = (time: string): string => formatUtcTime(Date.parse(time));
   return [
     `${name} was promoted with ${master} as its master.`,
     completeUntil === null
       ? `It is unknown which writes of ${source} it has, because no node knew its position in the archive.`
-      : `It has every write that ${source} made before ${format(completeUntil)}.`,
+      : `It has ${damagedKeys.length === 0 ? "every write" : "applied the writes"} that ${source} made before ${format(completeUntil)}.`,
+    ...(damagedKeys.length === 0 ? [] : [`However, ${describeDroppedPersists(damagedKeys)}.`]),
     ...(lastWriteAt === null ? [] : [`The last of them was at ${format(lastWriteAt)}.`]),
     describeOldSiteFence(source, fenceProblem),
     formatAdvice(advise`Give the applications the addresses from ${vedette`connect-info`}`),

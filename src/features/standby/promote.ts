@@ -46,6 +46,8 @@ export interface PromotionResult {
   lastWriteAt: string | null;
   /** Why the source cannot learn that it was replaced. Null if the store has the takeover record. */
   fenceProblem: string | null;
+  /** Some of the hashes that have lost a field through a defect of Redis before 8.12, as in `"cart:1" in db0`. */
+  damagedKeys: string[];
 }
 
 interface PromotionRequest {
@@ -77,7 +79,7 @@ export const promoteOperation: Operation<PromotionRequest, { source: string }, P
     withLease(ctx, "promote", "change", async (lease) => {
       const last = await requireRecord(ctx);
       if (last.phase === "promoted" && last.promotion !== undefined)
-        return toResult(last.source, last.promotion, await announceClaim(ctx, await claim(ctx, last)));
+        return toResult(ctx, last.source, last.promotion, await announceClaim(ctx, await claim(ctx, last)));
       await assertHostsAvailable(ctx, `promoting ${ctx.topology.name}`);
       const stored =
         last.phase === "starting"
@@ -94,7 +96,7 @@ export const promoteOperation: Operation<PromotionRequest, { source: string }, P
         if (step.do === "start-supervisor") await announce(ctx, record.source, record.promotion);
       };
       await runSteps(ctx, "promote", lease, steps, { executors: standbyExecutors, beforeStep });
-      return toResult(record.source, record.promotion, fenceProblem);
+      return toResult(ctx, record.source, record.promotion, fenceProblem);
     }),
 };
 
@@ -287,11 +289,12 @@ async function announce(
     ctx.report(`warning: ${difference}; a client that uses one of these cannot connect`);
 }
 
-function toResult(
+async function toResult(
+  { runtime }: Context,
   source: string,
   { node, completeUntil, lastWriteAt }: Promotion,
   fenceProblem: string | null,
-): PromotionResult {
+): Promise<PromotionResult> {
   const toText = (time: number | null): string | null =>
     time === null ? null : new Date(time).toISOString();
   return {
@@ -300,5 +303,6 @@ function toResult(
     completeUntil: toText(completeUntil),
     lastWriteAt: toText(lastWriteAt),
     fenceProblem,
+    damagedKeys: (await runtime.store.read(STANDBY_PROGRESS_RECORD))?.damagedKeys ?? [],
   };
 }

@@ -25,6 +25,8 @@ export interface ScreenedSegment {
   /** The end of the last complete transaction, or null if there is none. */
   committedEnd: number | null;
   isInTransaction: boolean;
+  /** Set if the part has an `HPERSIST`. */
+  hasPersist?: true;
   /** Why `end` is not the end of the segment. */
   problem: StandbyProblemError | null;
 }
@@ -67,6 +69,7 @@ export async function screenSegment(
       );
     else {
       if (info.name === "multi" || info.name === "exec") result.isInTransaction = info.name === "multi";
+      if (info.name === "hpersist") result.hasPersist = true;
       advance(start + command.end);
     }
   };

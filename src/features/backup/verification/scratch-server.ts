@@ -21,6 +21,7 @@ import { findExitError } from "../../../runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import type { Workspace } from "../../../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
+import { warnOfDroppedFields } from "./dropped-fields.ts";
 import { hideUnsafeCommands, SCRATCH_COMMAND_NAMES } from "./hidden-commands.ts";
 import { selectSharedDataLoadingSettings } from "./load-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
@@ -136,6 +137,8 @@ export async function withScratchServer<T>(
     });
     const redis = await waitUntilLoaded(ctx, server, socket, options, hasData ? SCRATCH_COMMAND_NAMES : {});
     try {
+      if (appendOnly?.dir != null)
+        await warnOfDroppedFields(redis, join(dir, appendOnly.dir), appendOnly.file, ctx.report);
       const { usesImages } = RUNTIME_TRAITS[ctx.topology.runtime];
       const result = await work(redis, usesImages ? join(dir, SOCKET) : socket);
       if (options.savesRdb === true) await workspace?.download(dir, basename(rdb));
