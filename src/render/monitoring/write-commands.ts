@@ -4,7 +4,7 @@ import { CENSUS_COMMANDS } from "./census-commands.ts";
  * The commands that a master propagates to its replicas, as the exporter labels them. A replica counts them
  * like client commands, so a plain sum over the cluster would count every write once per node.
  *
- * The list has every command that Redis 8.8 or Valkey 9.1 flags as `write`; a live test compares it with a real server.
+ * The list has every command that Redis 8.12 or Valkey 9.2 flags as `write`; a live test compares it with a real server.
  * `REPLICATION_LINK_COMMANDS` has the other commands on the replication link.
  */
 export const WRITE_COMMANDS: readonly string[] = [
@@ -20,7 +20,8 @@ export const WRITE_COMMANDS: readonly string[] = [
   // Added after Redis 7.0.
   "ardel ardelrange arinsert armset arring arseek arset cluster|flushslot delex delifeq hexpire hexpireat",
   "hgetdel hgetex hpersist hpexpire hpexpireat hsetex increx msetex trimslots vadd vrem vsetattr xackdel",
-  "xcfgset xdelex xidmprecord xnack",
+  "xcfgset xdelex xidmprecord xnack bitconvert bitroarop bless|clear bless|set blmovem bzmove himport|set",
+  "lmovem phdel phmset phpathdel phset saddex sexpire sexpireat spersist spexpire spexpireat zmove zmovemember",
 ].flatMap((line) => line.split(" "));
 
 const REPLICATION_LINK_COMMANDS = [

@@ -18,6 +18,7 @@ it.each<[string, string[]]>([
   [`${EXPECTED} +json.get`, ["+json.get"]],
   ["on #1 +@all -@admin", ["+@all"]],
   [`${EXPECTED} (resetchannels -@all +get)`, ["a selector"]],
+  [`${EXPECTED} role=admin`, ["role=admin"]],
 ])("compares the rules %j with the topology", (actual, excess) => {
   expect(findExcessAclPermissions(actual.split(" "), EXPECTED.split(" "), CATEGORIES)).toEqual(excess);
 });

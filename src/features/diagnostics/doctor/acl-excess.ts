@@ -12,6 +12,9 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
 ]);
 const SELECTOR = /(?:^| )\(.*?\)(?= |$)/g;
 
+/** Valkey 9.2 grants a user the permissions of its roles. */
+const isRole = (rule: string): boolean => /^role=./.test(rule);
+
 /** Returns the rules outside selectors as `ACL LIST` spells them, and the number of selectors. */
 function normalizeRules(rules: readonly string[]): { rules: string[]; selectors: number } {
   const text = rules.join(" ");
@@ -43,6 +46,7 @@ export function findExcessAclPermissions(
   return [
     ...(passwords === 0 ? [] : [`${passwords} ${passwords === 1 ? "password" : "passwords"}`]),
     ...(selectors > expectedSelectors ? ["a selector"] : []),
+    ...extra.filter(isRole),
     ...keys,
     ...channels,
     ...commands.map((command) => `+${command}`),
@@ -50,11 +54,11 @@ export function findExcessAclPermissions(
 }
 
 /**
- * Returns true if these ACL rules allow any `@admin` command. Any selector counts as allowing one, because
- * selectors are not evaluated.
+ * Returns true if these ACL rules allow any `@admin` command. Any selector or role counts as allowing one, because
+ * they are not evaluated.
  */
 export function allowsAdminCommands(rules: readonly string[], categories: AclCategories): boolean {
-  if (rules.some((rule) => rule.startsWith("("))) return true;
+  if (rules.some((rule) => rule.startsWith("(") || isRole(rule))) return true;
   const allowed = expandCommands(rules, categories);
   return (categories.get("admin") ?? []).some((command) => allowed.has(command));
 }

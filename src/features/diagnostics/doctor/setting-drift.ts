@@ -123,7 +123,7 @@ const IMMUTABLE_SETTINGS = new Set(
   `aclfile always-show-logo aof_rewrite_cpulist appenddirname appendfilename bgsave_cpulist bio_cpulist daemonize databases
   disable-thp enable-debug-command enable-module-command enable-protected-configs io-threads io-threads-do-reads rdbchecksum
   server_cpulist set-proc-title socket-mark-id supervised syslog-enabled syslog-facility syslog-ident tcp-backlog unixsocket
-  unixsocketperm`.split(/\s+/),
+  unixsocketperm forkless-infrastructure-enabled io-threads-client-types`.split(/\s+/),
 );
 
 /**
