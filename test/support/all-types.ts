@@ -42,6 +42,18 @@ const DATA_TYPES: DataType[] = [
     read: async (client, key) => (await callForStrings(client, "SMEMBERS", key)).toSorted(),
   },
   {
+    name: "set-member-ttl",
+    requires: "SADDEX",
+    write: (key, value) => [
+      ["SADD", key, value],
+      ["SADDEX", key, "PXAT", EXPIRES_AT, "MEMBERS", 1, "volatile"],
+    ],
+    read: async (client, key) => [
+      (await callForStrings(client, "SMEMBERS", key)).toSorted(),
+      await client.call("SPEXPIRETIME", key, "MEMBERS", 1, "volatile"),
+    ],
+  },
+  {
     name: "zset",
     requires: "ZADD",
     write: (key, value) => [["ZADD", key, 1, "first", 2.5, value]],

@@ -22,15 +22,16 @@ export const ABSENT = "absent";
 
 /**
  * A Lua script that returns a digest of the state that `buildKeyDigestCommand` does not cover: the key's
- * expiry time, the expiry times of hash fields, and the consumer groups of a stream. It omits idle times,
+ * expiry time, the expiry times of hash fields and set members, and the consumer groups of a stream. It omits idle times,
  * which change without a write.
  */
 const METADATA_DIGEST_SCRIPT = `
 local key, kind = KEYS[1], redis.call('TYPE', KEYS[1]).ok
 local parts = {cjson.encode(redis.call('PTTL', key) == -1 or redis.call('PEXPIRETIME', key))}
-if kind == 'hash' then
-  for _, field in ipairs(redis.call('HKEYS', key)) do
-    local reply = redis.pcall('HPEXPIRETIME', key, 'FIELDS', 1, field)
+local names = ({hash = {'HKEYS', 'HPEXPIRETIME', 'FIELDS'}, set = {'SMEMBERS', 'SPEXPIRETIME', 'MEMBERS'}})[kind]
+if names then
+  for _, field in ipairs(redis.call(names[1], key)) do
+    local reply = redis.pcall(names[2], key, names[3], 1, field)
     if reply.err and string.find(reply.err, 'Unknown') then break end -- no field TTLs on this server
     if reply.err then return reply end
     if reply[1] ~= -1 then parts[#parts + 1] = cjson.encode({field, reply[1]}) end

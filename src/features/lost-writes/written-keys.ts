@@ -49,8 +49,8 @@ export function findExpiryTime({ argv }: Pick<DatabaseCommand, "argv">): number 
     argv.findLastIndex(
       (arg, index) => index > 1 && arg.length === option.length && String(arg).toLowerCase() === option,
     );
-  const isSecondArg = /^h?pexpireat$/.test(name) || (name === "restore" && findOption("absttl") > 3);
-  const option = /^(set|hsetex|msetex)$/.test(name) ? findOption("pxat") : -1;
+  const isSecondArg = /^[hs]?pexpireat$/.test(name) || (name === "restore" && findOption("absttl") > 3);
+  const option = /^(set|hsetex|msetex|saddex)$/.test(name) ? findOption("pxat") : -1;
   return Number(isSecondArg ? argv[2] : option === -1 ? 0 : argv[option + 1]) || null;
 }
 

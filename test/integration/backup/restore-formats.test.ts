@@ -66,3 +66,17 @@ it("offers only read-only scripts, and no MIGRATE, in the temporary server of an
   expect(await inspect("EVAL", "return 7", "0")).toBe("7\n");
   expect(await inspect("MIGRATE")).toContain("unknown command");
 });
+
+it("verifies a backup after members of its sets have expired", async ({ skip }) => {
+  const [command] = (await cluster.call("redis-master", "COMMAND", "INFO", "SADDEX")) as unknown[];
+  skip(command === null, "needs TEST_SERVER with Redis 8.12");
+  await cluster.call("redis-master", "SADD", "set", "persistent");
+  await cluster.call("redis-master", "SADDEX", "set", "PX", "8000", "MEMBERS", "1", "volatile");
+  const backup = await runVedetteInProcess(cluster.dir, "backup", "--full", "--from", "redis-master");
+  expect(backup.code, backup.err).toBe(0);
+  await expect
+    .poll(() => cluster.call("redis-master", "SMEMBERS", "set"), { timeout: 30_000 })
+    .toHaveLength(1);
+  const verified = await runVedetteInProcess(cluster.dir, "backup", "verify", "latest", "--full");
+  expect(verified.code, verified.out + verified.err).toBe(0);
+});

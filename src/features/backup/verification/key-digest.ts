@@ -41,7 +41,10 @@ end
 local fields, hasExpiredFields = {}, 0
 if kind == 'string' then add(redis.call('GET', key))
 elseif kind == 'list' then ordered(redis.call('LRANGE', key, 0, -1))
-elseif kind == 'set' then for _, each in ipairs(redis.call('SMEMBERS', key)) do add(each) end
+elseif kind == 'set' then
+  fields = redis.call('SMEMBERS', key)
+  for _, each in ipairs(fields) do add(each) end
+  if redis.call('SCARD', key) ~= #fields then hasExpiredFields = 1 end
 elseif kind == 'zset' then
   local members = redis.call('ZRANGE', key, 0, -1, 'WITHSCORES')
   if ARGV[2] == '1' then
@@ -58,8 +61,9 @@ end
 local reply = {kind, finish(), redis.call('PTTL', key), hasExpiredFields}
 if ARGV[1] ~= '1' then return reply end
 local latest, hasPersistentField = -1, false
-for i = 1, #fields, 2 do
-  local at = redis.call('HPEXPIRETIME', key, 'FIELDS', 1, fields[i])[1]
+if kind == 'set' and not redis.pcall('SPEXPIRETIME', key, 'MEMBERS', 1, '')[1] then return reply end
+for i = 1, #fields, kind == 'set' and 1 or 2 do
+  local at = (kind == 'set' and redis.call('SPEXPIRETIME', key, 'MEMBERS', 1, fields[i]) or redis.call('HPEXPIRETIME', key, 'FIELDS', 1, fields[i]))[1]
   if at < 0 then hasPersistentField = true else add(string.format('%.0f:', at) .. fields[i]) end
   latest = math.max(latest, at)
 end
@@ -81,14 +85,14 @@ export type KeyDigest =
       digest: string;
       /** The remaining TTL, or -1 for a key without one. */
       ttlMs: number;
-      /** The hash holds expired fields. `HLEN` counts them, but no command reads them, so `digest` omits them. */
+      /** The hash or set holds expired fields or members. Its length counts them, but no command reads them, so `digest` omits them. */
       hasExpiredFields: boolean;
-      /** Present only with the option `fieldTtls`, and only for a hash in which a field has a TTL. */
+      /** Present only with the option `fieldTtls`, and only if a hash field or a set member has a TTL. */
       fieldTtls?: NonNullable<SampledKey["fieldTtls"]>;
     };
 
 interface DigestOptions {
-  /** Also reads the TTLs of hash fields. The server must support `HPEXPIRETIME` (Redis 7.4, Valkey 9.0). */
+  /** Also reads the TTLs of hash fields and set members. The server must support `HPEXPIRETIME` (Redis 7.4, Valkey 9.0). */
   fieldTtls?: boolean;
   /** Formats sorted set scores as Redis does before 7.2: `0.10000000000000001` instead of `0.1`. */
   longScores?: boolean;
