@@ -94,6 +94,12 @@ it("accepts Valkey's result for a Redis file, and rejects an imitation before an
 it.each([
   ["a compressed file whose data is longer", "VCS\x01compressed", 900, /format is unknown/],
   ["a compressed file whose data is shorter", "VCS\x01compressed", 9, /format is unknown/],
+  [
+    "a file in the format of a later release",
+    `VALKEY082${EMPTY_RDB.slice(9)}more`,
+    18,
+    /VALKEY082 is unknown/,
+  ],
   ["a file that is shorter than its data", EMPTY_RDB, 900, /more than its 18 bytes/],
 ])("does not resize %s", (_, content, dataBytes, reason) => {
   writeStub("valkey-check-rdb", `printf '%s\\n' '[offset ${dataBytes}] \\o/ RDB looks OK! \\o/'`);

@@ -47,6 +47,21 @@ sentinel known-sentinel shop ::1 26379 ${PEER_ID}
   });
 
   it.each([
+    ["Redis server v=8.12.2", "", true],
+    ["Redis server v=10.0.0", "", true],
+    ["Redis server v=8.12.2", "sentinel tls-verify-hostnames yes\n", false],
+    ["Redis server v=8.10.5", "", false],
+    ["Redis server v=8.8.6", "", false],
+    ["Valkey server v=9.2.2", "", false],
+  ])("with TLS on %s and the setting %j, turns the hostname check off: %s", (version, setting, isOff) => {
+    const line = "sentinel tls-verify-hostnames no\n";
+    const setup = `TLS_CA=ca REDIS_SERVER=server; server() { echo '${version} sha=0'; }`;
+    // The previous server may have been another version.
+    const { conf, log } = rebuild("sentinel", RENDERED + setting, WITH_STATE + line, setup);
+    expect([conf.includes(line), log]).toEqual([isOff, ""]);
+  });
+
+  it.each([
     "sentinel notification-script shop /tmp/x",
     "SENTINEL Client-Reconfig-Script shop /tmp/x",
     "sentinel deny-scripts-reconfig no",

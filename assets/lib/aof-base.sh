@@ -60,7 +60,7 @@ measure_rdb_data() {
 # bytes, which were never part of the data set. Exits with 1 if the file cannot be checked or repaired, as the server
 # would for a damaged file. Call choose_data_file first.
 check_aof_base() {
-  local data_bytes extra_bytes
+  local base_format data_bytes extra_bytes
   case $("$REDIS_SERVER" --version 2>/dev/null) in 'Valkey '*) is_valkey=yes ;; *) return 0 ;; esac
   read_manifest
   loads_aof && [ -z "$aof_options" ] && find_aof_base && ! is_trusted_base "$aof_base_file" || return 0
@@ -68,7 +68,8 @@ check_aof_base() {
   if [ -e "$installed_file" ]; then trust_base "$aof_base_file" && return 0; fi
   remove_files "$WAIT_FILE"
   # For a compressed file, the checker's offsets are those of the uncompressed data.
-  case $(read_rdb_header "$aof_base_file" 9) in
+  base_format=$(read_rdb_header "$aof_base_file" 9)
+  case $base_format in
     REDIS[0-9][0-9][0-9][0-9] | VALKEY[0-9][0-9][0-9]) data_bytes=$(measure_rdb_data "$aof_base_file") ;;
     *) data_bytes='its format is unknown: it is damaged, or rdbcompression was neither yes nor no' ;;
   esac
@@ -81,6 +82,10 @@ check_aof_base() {
     log_event fatal:data "cannot load ${aof_base_file##*/}: the checker has read more than its $((data_bytes + extra_bytes)) bytes"
     exit 1
   elif [ "$extra_bytes" -gt 0 ]; then
+    case $base_format in
+      REDIS000[0-9] | REDIS001[0-7] | VALKEY08[01]) ;; # RDB_VERSIONS in version-compatibility.ts
+      *) log_event fatal "cannot check ${aof_base_file##*/}: its format $base_format is unknown, and $extra_bytes bytes follow its data; upgrade Vedette" && exit 1 ;;
+    esac
     run_or_exit "cannot remove $extra_bytes bytes from the end of $aof_base_file" truncate_file "$aof_base_file" "$data_bytes"
     log_message "removed $extra_bytes bytes after the RDB data in ${aof_base_file##*/}, which it would have executed as commands; a master has sent them in a full resync"
   fi

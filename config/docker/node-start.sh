@@ -126,7 +126,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=d7062e9f376b
+script_version=b2683f97e602
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -240,6 +240,11 @@ acquire_pid_file() {
 query_timeout=2
 timeout_command=$(command -v timeout)
 
+# From Redis 8.12, redis-cli also verifies the address that it dials, which a certificate for pods or for a renewal need not list.
+# Like the nodes' replication, the scripts verify only the CA. Earlier versions reject this option.
+cli_tls_option=''
+if [ -n "${TLS_CA:-}" ] && "${REDIS_CLI:-false}" --no-verify-hostname --version >/dev/null 2>&1; then cli_tls_option=--no-verify-hostname; fi
+
 proc_net=${KERNEL_NET:-/proc/net}
 trusted_uids='' # empty while the listener check is disabled
 scans_each_query='' # if set, query_server calls scan_listeners itself
@@ -336,7 +341,7 @@ query_server() {
   is_trusted_listener "$1" "$2" || return 1
   query_host=$1 query_port=$2
   shift 2
-  if [ -n "${TLS_CA:-}" ]; then set -- --tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY" "$@"; fi
+  if [ -n "${TLS_CA:-}" ]; then set -- --tls ${cli_tls_option:+"$cli_tls_option"} --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY" "$@"; fi
   if [ -n "${CLI_USER:-}" ]; then set -- --user "$CLI_USER" "$@"; fi
   if [ -s "$secret_file" ]; then
     IFS= read -r REDISCLI_AUTH <"$secret_file" # reread each time, because the password can be rotated
@@ -587,7 +592,7 @@ is_confirmed_master() {
 # CONF is untrusted. Redis and Sentinel write some values to it without escaping them, such as the run ID in a hello message
 # (rewriteConfigSentinelOption in the Redis source), so a client can add any line. See docs/decisions/rebuild-configuration.md.
 #
-# Reads: CONF, KIND, MASTER_NAME, START_DOWN_AFTER, nl
+# Reads: CONF, KIND, MASTER_NAME, START_DOWN_AFTER, REDIS_SERVER, TLS_CA, nl
 # Sets:  nothing that other files read
 
 # Functions that select the state. `word` holds the words of the current line, without quotes.
@@ -729,10 +734,22 @@ function describe_line(count, part, text, i, character, escaped, trimmed) {
   return "\"" escaped (length(text) > 200 ? "..." : "") "\""
 }'
 
+# verifies_hostnames: succeeds for a Sentinel with TLS of Redis 8.12 or later, whose release candidates have the version 8.11. By
+# default, it takes a node for down if the certificate lacks its address (see cli_tls_option). Earlier versions reject the setting.
+verifies_hostnames() {
+  [ "$KIND" = sentinel ] && [ -n "${TLS_CA:-}" ] || return 1
+  case $("$REDIS_SERVER" --version 2>/dev/null) in
+    'Redis server v='[0-7].* | 'Redis server v=8.'[0-9].* | 'Redis server v=8.10.'*) return 1 ;;
+    'Redis server v='*) return 0 ;;
+    *) return 1 ;;
+  esac
+}
+
 # print_rebuilt_config: prints a message for each dropped line, the line `--`, and the new configuration. Fails if a file cannot
 # be read, and with 3 if a Sentinel's file names no valid master.
 print_rebuilt_config() {
   LC_ALL=C CONF=$CONF awk -v kind="$KIND" -v master_name="$MASTER_NAME" -v min_down_after="${START_DOWN_AFTER:-1500}" \
+    -v verifies_hostnames="$(! verifies_hostnames || echo yes)" \
     "$state_functions$report_functions"'
     function split_line(text) {
       text = line
@@ -753,6 +770,8 @@ print_rebuilt_config() {
       expect_values("client-output-buffer-limit", "normal replica pubsub 0 256mb 64mb 32mb 8mb 60")
       expect_values("sentinel resolve-hostnames", "resolve-hostnames no")
       expect_values("sentinel announce-hostnames", "announce-hostnames no")
+      if ("sentinel tls-verify-hostnames" in expected) verifies_hostnames = ""
+      expect_values("sentinel tls-verify-hostnames", "tls-verify-hostnames no")
       expect_values("save", "")
 
       while ((status = (getline line <(ENVIRON["CONF"]))) > 0) {
@@ -780,6 +799,7 @@ print_rebuilt_config() {
         else if (directive == "sentinel down-after-milliseconds") print directive, master_name, choose_down_after(word[4])
         else if (directive != "replicaof" && !(directive == "appendonly" && directive in state)) print line
       }
+      if (verifies_hostnames) print "sentinel tls-verify-hostnames no"
       if (kind == "sentinel") print_sentinel_state()
       if ("appendonly" in state) print "appendonly", state["appendonly"]
       if ("replicaof" in state) print "replicaof", state["replicaof"]
@@ -1512,7 +1532,7 @@ measure_rdb_data() {
 # bytes, which were never part of the data set. Exits with 1 if the file cannot be checked or repaired, as the server
 # would for a damaged file. Call choose_data_file first.
 check_aof_base() {
-  local data_bytes extra_bytes
+  local base_format data_bytes extra_bytes
   case $("$REDIS_SERVER" --version 2>/dev/null) in 'Valkey '*) is_valkey=yes ;; *) return 0 ;; esac
   read_manifest
   loads_aof && [ -z "$aof_options" ] && find_aof_base && ! is_trusted_base "$aof_base_file" || return 0
@@ -1520,7 +1540,8 @@ check_aof_base() {
   if [ -e "$installed_file" ]; then trust_base "$aof_base_file" && return 0; fi
   remove_files "$WAIT_FILE"
   # For a compressed file, the checker's offsets are those of the uncompressed data.
-  case $(read_rdb_header "$aof_base_file" 9) in
+  base_format=$(read_rdb_header "$aof_base_file" 9)
+  case $base_format in
     REDIS[0-9][0-9][0-9][0-9] | VALKEY[0-9][0-9][0-9]) data_bytes=$(measure_rdb_data "$aof_base_file") ;;
     *) data_bytes='its format is unknown: it is damaged, or rdbcompression was neither yes nor no' ;;
   esac
@@ -1533,6 +1554,10 @@ check_aof_base() {
     log_event fatal:data "cannot load ${aof_base_file##*/}: the checker has read more than its $((data_bytes + extra_bytes)) bytes"
     exit 1
   elif [ "$extra_bytes" -gt 0 ]; then
+    case $base_format in
+      REDIS000[0-9] | REDIS001[0-7] | VALKEY08[01]) ;; # RDB_VERSIONS in version-compatibility.ts
+      *) log_event fatal "cannot check ${aof_base_file##*/}: its format $base_format is unknown, and $extra_bytes bytes follow its data; upgrade Vedette" && exit 1 ;;
+    esac
     run_or_exit "cannot remove $extra_bytes bytes from the end of $aof_base_file" truncate_file "$aof_base_file" "$data_bytes"
     log_message "removed $extra_bytes bytes after the RDB data in ${aof_base_file##*/}, which it would have executed as commands; a master has sent them in a full resync"
   fi
