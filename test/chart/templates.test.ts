@@ -527,6 +527,7 @@ describe("Helm chart", () => {
       /modules: .*redis:7\.4\.2 does not/,
     ],
     [{ config: { redis: { modules: ["json"] } }, engine: "valkey" }, /modules: .*valkey.* does not/],
+    [{ config: { redis: { config: { "preload-file": "rdb:/old.rdb" } } } }, /preload-file: .*Remove/],
     [{ config: { redis: { config: { rdbcompression: "lz4" } } } }, /rdbcompression must be yes or no/],
     [
       { config: { redis: { nodes: { "redis-1": { config: { "forkless-policy": ["prefer-forkless"] } } } } } },

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
 import { mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -21,6 +22,8 @@ import { findExitError } from "../../../runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import type { Workspace } from "../../../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
+import { warnOfDroppedFields } from "./dropped-fields.ts";
+import { hideUnsafeCommands, SCRATCH_COMMAND_NAMES } from "./hidden-commands.ts";
 import { selectSharedDataLoadingSettings } from "./load-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import {
@@ -98,11 +101,14 @@ export async function withScratchServer<T>(
   const dir = dirname(rdb);
   const binary = await binaries.resolve("redis-server", { dir, expendable: true });
   const { nodes } = ctx.topology.redis;
-  const settings = await restrictForAof(
+  const restricted = await restrictForAof(
     ctx,
     options,
     withModulePaths(options.settings ?? selectSharedDataLoadingSettings(nodes), binary),
   );
+  // An empty server shows which commands the binary has.
+  const hasData = appendOnly !== undefined || existsSync(rdb);
+  const settings = hasData ? hideUnsafeCommands(restricted) : restricted;
   const conf = join(dir, "scratch.conf");
   // A server with another user starts in the directory, and may be unable to open it by its path.
   const dropsRoot = dropsRootForServers(ctx.topology, process.geteuid?.());
@@ -130,8 +136,10 @@ export async function withScratchServer<T>(
       shortage = error;
       void server?.stop();
     });
-    const redis = await waitUntilLoaded(ctx, server, socket, options);
+    const redis = await waitUntilLoaded(ctx, server, socket, options, hasData ? SCRATCH_COMMAND_NAMES : {});
     try {
+      if (appendOnly?.dir != null)
+        await warnOfDroppedFields(redis, join(dir, appendOnly.dir), appendOnly.file, ctx.report);
       const { usesImages } = RUNTIME_TRAITS[ctx.topology.runtime];
       const result = await work(redis, usesImages ? join(dir, SOCKET) : socket);
       if (options.savesRdb === true) await workspace?.download(dir, basename(rdb));
@@ -206,7 +214,7 @@ async function restrictForAof(
 
 function createForbiddenCommandError(action: string, command: string): VedetteError {
   return new DataLoadRejectedError(
-    `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
+    `${action}: the file contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
     {
       next: advise`check who can write to that location, then restore an earlier time or a backup (${vedette`backup list`}); if it is a module command, load the module (${setting("redis.modules")} or ${setting("redis.config.loadmodule")})`,
     },
@@ -291,7 +299,7 @@ export function createScratchExitError(
   // Valkey's Lua module also logs "unknown command" at startup, without the words "append only file".
   const aofError = output
     .split("\n")
-    .findLast((line) => /append only file/.test(line) && /unknown command/i.test(line));
+    .findLast((line) => /append only file|inline command/.test(line) && /unknown command/i.test(line));
   const command = /unknown command '([^']*)'/i.exec(aofError ?? "")?.[1];
   if (command !== undefined) return createForbiddenCommandError(action, command);
   const version = /Can't handle RDB format version (\d+)/.exec(output)?.[1];
@@ -354,6 +362,7 @@ async function waitUntilLoaded(
   server: ScratchProcess,
   path: string,
   options: ScratchServerOptions,
+  commandNames: Readonly<Record<string, string>>,
 ): Promise<RedisConnection> {
   const { action, signal } = options;
   return pollIndefinitely({ intervalMs: 50, signal }, async () => {
@@ -363,6 +372,7 @@ async function waitUntilLoaded(
       host: "127.0.0.1",
       port: 0,
       path,
+      commandNames,
       timeoutMs: stretchTimeout(CONNECT_TIMEOUT_MS),
     }).catch(() => null);
     if (redis === null) return null;
