@@ -107,5 +107,5 @@ export function adviseLoadingModule(name: string | undefined): Remedy {
   const byPath = advise`its path to ${setting("redis.config.loadmodule")}`;
   return module === undefined
     ? advise`add ${byPath}`
-    : advise`add ${module} to ${setting(MODULES_KEY)} with Redis 8, or otherwise ${byPath}`;
+    : advise`add ${module} to ${setting("redis.modules")} with Redis 8, or otherwise ${byPath}`;
 }

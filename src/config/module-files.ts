@@ -1,6 +1,6 @@
 import path from "node:path";
 import { advise, setting, type Remedy } from "../base/remedy.ts";
-import { getModuleFileName, MODULES_KEY, type BundledModule } from "./bundled-modules.ts";
+import { getModuleFileName, type BundledModule } from "./bundled-modules.ts";
 import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 import type { Topology } from "./topology.ts";
 
@@ -26,5 +26,5 @@ export function adviseInstallingModules(runtime: Topology["runtime"]): Remedy {
   const source = RUNTIME_TRAITS[runtime].usesImages
     ? advise`set ${setting("images.redis")} to an official image of Redis 8`
     : "install Redis 8 from packages.redis.io";
-  return advise`${source}, which has the modules; or remove the module from ${setting(MODULES_KEY)}, and load another build with ${setting("redis.config.loadmodule")}`;
+  return advise`${source}, which has the modules; or remove the module from ${setting("redis.modules")}, and load another build with ${setting("redis.config.loadmodule")}`;
 }

@@ -87,7 +87,7 @@ These programs have not run with Vedette. The tests check only Vedette's side.
 
 | Program | Behavior that Vedette relies on |
 | --- | --- |
-| The modules of Redis 8 | The official images and packages have them at the paths that \`redis.modules\` uses, with the ACL categories and internal commands of versions 8.0 to 8.12. The tests use RediSearch 1.2 and stand-ins for JSON and search, and only as local processes. |
+| The modules of Redis 8 | The official images and packages have them at the paths that \`redis.modules\` uses, with the ACL categories and internal commands of versions 8.0 to 8.12. The tests use RediSearch 1.2 and stand-ins for JSON and search, only as local processes. RedisBloom 8.12 has run once, built from source. |
 | Grafana | It finds its files through \`--homepath\`, and \`grafana cli\` resets the admin password. The dashboards' links, variables and layout have not been seen in it. |
 | Amazon's network policy controller (EKS) | An egress rule admits a Service if it matches the Service's selector. |
 

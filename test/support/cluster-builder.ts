@@ -233,6 +233,7 @@ class ClusterBuilder {
     return {
       name: "mymaster",
       hosts: [],
+      bundledModules: [],
       standby: null,
       localHost: null,
       sshConfig: null,

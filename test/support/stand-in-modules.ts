@@ -9,7 +9,7 @@ export interface ModuleInstallation {
   /** The line of `vedette.yaml` that selects it. */
   yaml: string;
   moduleDir: string;
-  remove(): void;
+  remove: () => void;
 }
 
 /** Installs Redis 8 with stand-ins for its JSON and search modules, and without the others. */

@@ -45,6 +45,6 @@ export const checkModuleCommandAccess: ValidationRule = (topology, { problems })
   if (other === undefined) return;
   problems.info(other.key, "adds module commands that the application's ACL user is not allowed to run", {
     found: other.args[0],
-    hint: advise`name a module of Redis 8 in ${setting(MODULES_KEY)}, or allow the required commands, for example ${allow("+json.set", "+json.get")}`,
+    hint: advise`name a module of Redis 8 in ${setting("redis.modules")}, or allow the required commands, for example ${allow("+json.set", "+json.get")}`,
   });
 };

@@ -78,7 +78,7 @@ const applicationSection = defineSection(
       "an ACL rule such as +@default, +sort or -script|load",
       /^[+-]@?[a-z][a-z0-9_|.-]*$/i,
       [DEFAULT_COMMANDS_RULE],
-      "The ACL rules for the commands that the application may run, where +@default adds the default rules; default: data, scripting and connection commands, and those of redis.modules",
+      "The ACL rules for the commands that the application may run, where +@default adds the default rules, including those for redis.modules; default: data, scripting and connection commands",
     ),
   },
   "The application's permissions with auth: acl",
