@@ -2,7 +2,7 @@
 // replay of the archive is always late, so it can lose a field that the source has kept.
 import { AofScanner, getCommandName } from "./aof-format.ts";
 import { queryInfo, type RedisCommand, type RedisConnection } from "./connection.ts";
-import { getKeyspaceInfo, type ServerInfo } from "./info.ts";
+import { getKeyspaceInfo } from "./info.ts";
 
 /** The key and the fields of an `HPERSIST`. */
 export type Persist = [key: Buffer, ...fields: Buffer[]];
@@ -25,7 +25,10 @@ end
 return 0`;
 
 /** Returns true for the releases that have field TTLs and this defect. */
-export function dropsLatePersists({ product, version }: Pick<ServerInfo, "product" | "version">): boolean {
+export function dropsLatePersists({
+  product,
+  version,
+}: Record<"product" | "version", string | null>): boolean {
   return product === "Redis" && /^(?:7\.4|8\.(?:\d|10))\./.test(version ?? "");
 }
 

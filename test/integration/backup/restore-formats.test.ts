@@ -87,7 +87,9 @@ it("runs no script or MIGRATE that an RDB file of Valkey 9.2 contains", async ()
     ["EVAL", "redis.call('SET', 'planted', 1)", "0"],
     ["MIGRATE", "127.0.0.1", String(port), "planted", "0", "1000", "COPY"],
   ]) {
-    const inline = [["SET", "planted", "1"], command].map((each) => `\xf2${encodeRespCommand(each)}`);
+    const inline = [["SET", "planted", "1"], command].map(
+      (each) => `\xf2${encodeRespCommand(each).toString()}`,
+    );
     expect(await restoreFile(createRdb(`VALKEY081${inline.join("")}`))).toMatchObject({
       code: 1,
       err: expect.stringMatching(`contains the command ${command[0]}|RDB format of Valkey 9|RDB version 81`),
