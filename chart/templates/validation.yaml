@@ -137,6 +137,10 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- end }}
 {{- end }}
 
+{{- if regexMatch `"bitmap-default-roaring":\W*(yes|true)` (dig "redis" dict .Values.config | toRawJson | lower) }}
+{{- $errors = append $errors "config.redis: bitmap-default-roaring must be no, because Vedette cannot replay the commands that the server would record" }}
+{{- end }}
+
 {{- if contains `"maxmemory":` (dig "redis" "nodes" dict .Values.config | toRawJson) }}
 {{- $errors = append $errors "config.redis.nodes: all data pods have the same memory limit, so set maxmemory in config.redis.config instead" }}
 {{- end }}

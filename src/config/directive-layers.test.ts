@@ -39,6 +39,7 @@ describe("directives", () => {
     ["rdbcompression: lz4", "3:21 redis.config.rdbcompression: must be yes or no"],
     ["preload-file: rdb:/old.rdb", "3:5 redis.config.preload-file: is managed by Vedette and cannot be set"],
     ["tls-alt-key-file-pass: x", "3:5 redis.config.tls-alt-key-file-pass: would expose the passphrase"],
+    ["bitmap-default-roaring: true", "3:29 redis.config.bitmap-default-roaring: must be no"],
     ["forkless-policy: prefer-forkless", "3:22 redis.config.forkless-policy: must be require-fork"],
     [
       "maxmemory: [1gb, 2gb]",

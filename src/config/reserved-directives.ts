@@ -172,6 +172,12 @@ const VALUE_FORMATS = [
     pattern: /^require-fork$/i,
     message: "must be require-fork, because Vedette cannot read an RDB file that contains commands",
   },
+  // Redis 8.12 then records bitmap writes as BITCONVERT and BITROAROP, which no client or script may send.
+  {
+    names: ["bitmap-default-roaring"],
+    pattern: /^no$/i,
+    message: "must be no, because Vedette cannot replay the commands that the server would record",
+  },
 ];
 
 /**

@@ -528,6 +528,7 @@ describe("Helm chart", () => {
     ],
     [{ config: { redis: { modules: ["json"] } }, engine: "valkey" }, /modules: .*valkey.* does not/],
     [{ config: { redis: { config: { "preload-file": "rdb:/old.rdb" } } } }, /preload-file: .*Remove/],
+    [{ config: { redis: { config: { "bitmap-default-roaring": true } } } }, /roaring must be no/],
     [{ config: { redis: { config: { rdbcompression: "lz4" } } } }, /rdbcompression must be yes or no/],
     [
       { config: { redis: { nodes: { "redis-1": { config: { "forkless-policy": ["prefer-forkless"] } } } } } },

@@ -20,7 +20,7 @@ export const WRITE_COMMANDS: readonly string[] = [
   // Added after Redis 7.0.
   "ardel ardelrange arinsert armset arring arseek arset cluster|flushslot delex delifeq hexpire hexpireat",
   "hgetdel hgetex hpersist hpexpire hpexpireat hsetex increx msetex trimslots vadd vrem vsetattr xackdel",
-  "xcfgset xdelex xidmprecord xnack bitconvert bitroarop bless|clear bless|set blmovem bzmove himport|set",
+  "xcfgset xdelex xidmprecord xnack bless|clear bless|set blmovem bzmove himport|set",
   "lmovem phdel phmset phpathdel phset saddex sexpire sexpireat spersist spexpire spexpireat zmove zmovemember",
 ].flatMap((line) => line.split(" "));
 
