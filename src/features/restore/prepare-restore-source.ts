@@ -22,6 +22,7 @@ import {
   type OriginLabel,
 } from "../backup/catalog/backup-ownership.ts";
 import { parseKeyCounts } from "../backup/rdb-snapshot.ts";
+import { assertNoUnsafeCommands } from "../backup/verification/inline-commands.ts";
 import { computeLoadFingerprint } from "../backup/verification/load-fingerprint.ts";
 import { verifyRdb } from "../backup/verification/verify-rdb.ts";
 import { InsufficientMemoryError } from "../backup/verification/scratch-memory.ts";
@@ -178,7 +179,7 @@ async function verifyForRestore(
 
 /**
  * Checks an RDB with `redis-check-rdb` and returns the number of expired keys. Throws if any bytes follow the
- * RDB data.
+ * RDB data, or if it contains a command that does more than write data.
  *
  * The RDB becomes the start of a node's AOF, where Redis executes trailing bytes as commands, bypassing all
  * access control (aof.c, loadSingleAppendOnlyFile). With `ACL SETUSER`, an attacker who can write to the
@@ -200,7 +201,10 @@ export async function checkRdbIntegrity(
       },
     );
   const trailingBytes = (await stat(rdb)).size - result.endOffset;
-  if (trailingBytes === 0) return result.expiredKeys;
+  if (trailingBytes === 0) {
+    await assertNoUnsafeCommands(ctx, { rdb, databases: SCRATCH_DATABASE_COUNT, action: step, signal });
+    return result.expiredKeys;
+  }
   throw new VedetteError(
     `${action}: the RDB file has ${trailingBytes} extra bytes after its data, which the nodes would execute as commands; nothing was changed`,
     {

@@ -362,6 +362,7 @@ async function inspectBackup(
     rdb,
     databases: SCRATCH_DATABASE_COUNT,
     memoryBytes: size.memoryBytes,
+    isChecked: true,
     action: `inspecting ${sourceName}`,
     signal,
   };
@@ -371,11 +372,10 @@ async function inspectBackup(
     const terminal = io.terminal && io.interactive;
     const { path, args } = await ctx.runtime.binaries.resolve("redis-cli", { dir: dirname(rdb), terminal });
     const { REDISCLI_AUTH: _clusterPassword, ...env } = process.env; // the temporary server has no password
-    // The server hides the scripting commands that can write, and is read-only anyway.
-    const words = command.map((word, index) =>
-      index === 0 ? word.replace(/^(eval|fcall)$/i, "$1_RO") : word,
-    );
-    return runRedisCli({ binary: path, args: [...args, "-s", socket, ...words], env }, ["SIGTERM", "SIGHUP"]);
+    return runRedisCli({ binary: path, args: [...args, "-s", socket, ...command], env }, [
+      "SIGTERM",
+      "SIGHUP",
+    ]);
   });
 }
 

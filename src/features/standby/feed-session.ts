@@ -10,6 +10,7 @@ import {
   readStoredFile,
   type FetchStoredFileRequest,
 } from "../backup/verification/fetch-rdb.ts";
+import { createInlineCommandSearch } from "../backup/verification/inline-commands.ts";
 import { readFileChunks } from "./file-chunks.ts";
 import { selectRemainingSegments, type ChainPosition, type IndexedChain } from "./plan-position.ts";
 import { FIRST_OFFSET, formatReplicationId } from "./replication-id.ts";
@@ -69,14 +70,21 @@ export class FeedSession {
    * Sends a chain's base as a full resync. The node keeps its data until it has the last byte, which follows the checksum.
    *
    * @param checkHeader throws to refuse the file
+   * @param checkCommands runs before a part that may be a command is sent, and throws to refuse the file
    */
-  async sendBase(chain: ArchiveChain, checkHeader: (header: Buffer) => void): Promise<void> {
+  async sendBase(
+    chain: ArchiveChain,
+    checkHeader: (header: Buffer) => void,
+    checkCommands: () => Promise<void>,
+  ): Promise<void> {
+    const mayHaveCommand = createInlineCommandSearch();
     let held: Buffer | null = null;
     for await (const chunk of readStoredFile(
       { ...this.getSource(), signal: this.closed.signal },
       chain.base,
     )) {
       if (held === null) checkHeader(chunk);
+      if (mayHaveCommand(chunk)) await checkCommands();
       const id = held === null ? formatReplicationId(chain, FIRST_OFFSET) : "";
       await this.write(held ?? `+FULLRESYNC ${id} ${FIRST_OFFSET}\r\n$${chain.base.plainBytes}\r\n`);
       held = chunk;

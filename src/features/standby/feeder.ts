@@ -30,6 +30,7 @@ import {
   type ChainPosition,
 } from "./plan-position.ts";
 import { listenForReplica, type SyncRequest } from "./replica-listener.ts";
+import { screenBase } from "./screen-base.ts";
 import type { CommandRules } from "./screen-segment.ts";
 import type { SourceArchive } from "./source-archive.ts";
 import { compareCredentials } from "./source-credentials.ts";
@@ -67,6 +68,8 @@ export class Feeder {
   private session: FeedSession | null = null;
   /** When the rewrite of each base file that this feeder has sent began (Unix ms), by chain. */
   private readonly baseTimes = new Map<string, number>();
+  /** The checksum of the base that has passed `screenBase`. The node may give up its transfer during that check. */
+  private screenedBase: string | null = null;
   private rules: CommandRules | null = null;
   private transfer: { isBase: boolean; done: Promise<void> } | null = null;
   private failure: { chainId: string; isBase: boolean; problem: StandbyProblem; retryAt: number } | null =
@@ -265,12 +268,16 @@ export class Feeder {
     const session = (this.session = new FeedSession(request.socket, this.source, { chain, bytes: 0 }));
     this.startTransfer(session, true, async () => {
       this.rules = await readCommandRules(this.ctx, this.node);
-      await session.sendBase(chain, (header) => {
+      const checkHeader = (header: Buffer): void => {
         assertCanLoadBase(header, server, chain);
         assertFitsMemory(parseUsedMemory(header), maxMemoryBytes, chain);
         this.baseTimes.set(chain.id, parseHeaderNumber(header, "ctime") * 1000 || Infinity);
         this.failure = null;
         this.ctx.report(`${id} loads the archive chain ${chain.id}`);
+      };
+      await session.sendBase(chain, checkHeader, async () => {
+        if (this.screenedBase !== chain.base.sha256) await screenBase(this.ctx, this.source(), chain);
+        this.screenedBase = chain.base.sha256;
       });
       await this.waitForLoad(session, chain);
       this.damagedKeys = [];

@@ -1,8 +1,9 @@
-import { cpSync, mkdirSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { withScratchServer } from "../../../src/features/backup/verification/scratch-server.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
-import { runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
+import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { waitForNextSecond } from "../../support/next-second.ts";
 
@@ -98,13 +99,20 @@ it("runs no script or MIGRATE that an RDB file of Valkey 9.2 contains", async ()
   }
 });
 
-it("offers only read-only scripts, and no MIGRATE, in the temporary server of an RDB file", async () => {
-  const file = join(cluster.dir, "old/dump.rdb");
-  writeFileSync(file, createRdb("REDIS0009"), "latin1");
-  const inspect = async (...command: string[]) =>
-    (await runVedetteAsync(cluster.dir, "restore", file, "--inspect", "--", ...command)).out;
-  expect(await inspect("EVAL", "return 7", "0")).toBe("7\n");
-  expect(await inspect("MIGRATE")).toContain("unknown command");
+it("offers no script and no MIGRATE to the files that a temporary server loads", async () => {
+  const rdb = join(mkdtempSync(join(cluster.dir, "scratch-")), "dump.rdb");
+  writeFileSync(rdb, createRdb("REDIS0009"), "latin1");
+  const options = { rdb, databases: 1, action: "testing", signal: new AbortController().signal };
+  const replies = await withScratchServer(cluster.ctx, options, (redis) =>
+    redis.callPipelined([["EVAL", "return 7", 0], ["eval"], ["fcall"], ["evalsha"], ["migrate"]]),
+  );
+  expect(replies.map((reply) => String(reply).includes("unknown command") || reply)).toEqual([
+    7,
+    true,
+    true,
+    true,
+    true,
+  ]);
 });
 
 it("verifies a backup after members of its sets have expired", async ({ skip }) => {

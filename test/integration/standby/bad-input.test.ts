@@ -1,8 +1,10 @@
+import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { gzipSync } from "node:zlib";
 import { expect, it } from "vitest";
 import type { ArchiveChain } from "../../../src/features/archive/archive-chain.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
@@ -233,3 +235,35 @@ it("recovers from a damaged record as its error advises, before and after a prom
   await runAt(standby, "up");
   expect(await callMaster(standby, "MGET", "source", "promoted")).toEqual(["1", "1"]);
 }, 240_000);
+
+it("loads no base that contains a script call, but one with a value that resembles a command", async ({
+  skip,
+}) => {
+  skip(
+    !/^Valkey server v=(?:9\.[2-9]|\d\d)/.test(String(execFileSync("redis-server", ["--version"]))),
+    "needs TEST_SERVER with Valkey 9.2",
+  );
+  const site = await SourceSite.start({ replicas: 1 });
+  await runAt(site.cluster, "down");
+  const chain = (await site.listChains()).at(-1) as ArchiveChain;
+  const forgeBase = (content: string) => {
+    const plain = Buffer.from(`VALKEY081${content}\xff${"\0".repeat(8)}`, "latin1");
+    const stored = gzipSync(plain);
+    const sha256 = createHash("sha256").update(stored).digest("hex");
+    const base = { ...chain.base, bytes: stored.length, plainBytes: plain.length, sha256 };
+    writeFileSync(join(site.store, base.file), stored);
+    writeFileSync(join(site.store, `${chain.id}.json`), JSON.stringify({ ...chain, base }));
+  };
+  const inline = `\xf2${encodeRespCommand(["EVAL", "redis.call('SET','p',1)", "0"]).toString()}`;
+  forgeBase(inline);
+  const standby = await site.createStandby({ replicas: 1 });
+  expect(await runVedetteAsync(standby.dir, "up")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("contains the command EVAL"),
+  });
+
+  forgeBase(`\0\x01k${String.fromCharCode(inline.length)}${inline}`);
+  await waitUntilCaughtUp(standby, Date.now());
+  expect(await standby.call("redis-master", "EXISTS", "k")).toBe(1);
+  expect(await standby.call("redis-master", "EXISTS", "p")).toBe(0);
+});

@@ -40,6 +40,7 @@ import { shareWithServerUser } from "../../../runtimes/shared/os/share-with-serv
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const QUOTED_LOG_LINES = 6;
+const REDACTION_SETTING = "hide-user-data-from-log";
 
 /** Shows that a server got as far as its data. It also exits with 1 if it cannot start, for example without its socket. */
 const LOADING_PATTERN = /Server initialized|\bRDB\b|\bAOF\b|append only file|loading (?:the )?DB/;
@@ -75,6 +76,8 @@ export interface ScratchServerOptions {
     /** The commands that the caller needs. The server disables all others that do more than read or write data. */
     commands: readonly string[];
   };
+  /** True if the file has passed `assertNoUnsafeCommands`, and the user needs every command under its own name. */
+  isChecked?: boolean;
   /** True if the caller runs `SAVE`, and then needs the result at `rdb`. */
   savesRdb?: boolean;
   action: string;
@@ -107,8 +110,8 @@ export async function withScratchServer<T>(
     withModulePaths(options.settings ?? selectSharedDataLoadingSettings(nodes), binary),
   );
   // An empty server shows which commands the binary has.
-  const hasData = appendOnly !== undefined || existsSync(rdb);
-  const settings = hasData ? hideUnsafeCommands(restricted) : restricted;
+  const hidesCommands = options.isChecked !== true && (appendOnly !== undefined || existsSync(rdb));
+  const settings = hidesCommands ? hideUnsafeCommands(restricted) : restricted;
   const conf = join(dir, "scratch.conf");
   // A server with another user starts in the directory, and may be unable to open it by its path.
   const dropsRoot = dropsRootForServers(ctx.topology, process.geteuid?.());
@@ -136,7 +139,13 @@ export async function withScratchServer<T>(
       shortage = error;
       void server?.stop();
     });
-    const redis = await waitUntilLoaded(ctx, server, socket, options, hasData ? SCRATCH_COMMAND_NAMES : {});
+    const redis = await waitUntilLoaded(
+      ctx,
+      server,
+      socket,
+      options,
+      hidesCommands ? SCRATCH_COMMAND_NAMES : {},
+    );
     try {
       if (appendOnly?.dir != null)
         await warnOfDroppedFields(redis, join(dir, appendOnly.dir), appendOnly.file, ctx.report);
@@ -181,9 +190,9 @@ export function withModulePaths(
 async function restrictForAof(
   ctx: Context,
   { rdb, appendOnly, action, signal }: ScratchServerOptions,
-  settings: readonly ConfLine[],
+  configured: readonly ConfLine[],
 ): Promise<readonly ConfLine[]> {
-  if (appendOnly === undefined) return settings;
+  if (appendOnly === undefined) return configured;
   const empty = {
     rdb: join(dirname(rdb), `${randomUUID()}.rdb`),
     databases: 1,
@@ -191,7 +200,14 @@ async function restrictForAof(
     action,
     signal,
   };
-  const table = await withScratchServer(ctx, empty, (redis) => readRedisCommandTable(redis));
+  const [table, redaction] = await withScratchServer(ctx, empty, (redis) =>
+    Promise.all([readRedisCommandTable(redis), redis.call("CONFIG", "GET", REDACTION_SETTING)]),
+  );
+  // Valkey 9.2 would not say which command it has rejected.
+  const settings =
+    Array.isArray(redaction) && redaction[1] === "yes"
+      ? [...configured, { name: REDACTION_SETTING, args: ["no"] }]
+      : configured;
   const needed = ["INFO", ...appendOnly.commands];
   if (!settings.some(({ name }) => name === "loadmodule"))
     return restrictToAofCommands(settings, table, needed);

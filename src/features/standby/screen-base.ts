@@ -1,0 +1,29 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { Context } from "../../engine/context.ts";
+import type { ArchiveChain } from "../archive/archive-chain.ts";
+import { fetchStoredFile } from "../backup/verification/fetch-rdb.ts";
+import { assertNoUnsafeCommands } from "../backup/verification/inline-commands.ts";
+import { DataLoadRejectedError } from "../backup/verification/scratch-server.ts";
+import { SCRATCH_DATABASE_COUNT } from "../restore/fetch-restore-rdb.ts";
+import type { SegmentSource } from "./feed-session.ts";
+import { StandbyProblemError } from "./standby-problem.ts";
+
+/** Downloads a chain's base, and throws if it contains a command that does more than write data. */
+export async function screenBase(ctx: Context, source: SegmentSource, { base }: ArchiveChain): Promise<void> {
+  const dir = await mkdtemp(join(source.dir, "base-"));
+  const [rdb, { signal }] = [join(dir, "dump.rdb"), new AbortController()];
+  try {
+    await fetchStoredFile({ ...source, signal }, base, { path: rdb });
+    await assertNoUnsafeCommands(ctx, {
+      rdb,
+      databases: SCRATCH_DATABASE_COUNT,
+      action: `checking ${base.file}`,
+      signal,
+    });
+  } catch (error) {
+    throw error instanceof DataLoadRejectedError ? new StandbyProblemError("command", error.message) : error;
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+}
