@@ -219,6 +219,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--user <name>", "user on the existing server; the password is read from REDISCLI_AUTH"],
       ["--sentinels <addresses>", "the server's Sentinels (HOST:PORT,...); required if it has any"],
       ["--replicas <addresses>", "the server's replicas (HOST:PORT,...); required if it has any"],
+      ["--ca <file>", "the server's root CA, for TLS"],
       ["--rollback", "undo the last step: make the server master again, or detach from it"],
       ["--commit", "complete the migration after the server has been permanently stopped"],
       ["--accept <risks>", "continue despite these risks, which a refusal has named (comma-separated)"],

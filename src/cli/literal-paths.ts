@@ -25,6 +25,7 @@ export function assertPathArgumentsLiteral(
     "--webhook-file": webhookFile,
     "--credentials-file": options.credentialsFile,
     "--heartbeat-file": options.heartbeatFile,
+    "--ca": options.ca,
     "--export": options.export,
     "--store": store?.includes("://") === true ? undefined : store,
     // An image name can look like a remote location.

@@ -26,6 +26,7 @@ export function listPathArguments(
       into,
       webhookFile,
       heartbeatFile,
+      options.ca,
       options.export,
       options.credentialsFile,
     ].flatMap((path) => path ?? []),

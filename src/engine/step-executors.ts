@@ -13,6 +13,7 @@ import {
   reloadAuxService,
   startAuxService,
 } from "./actions/aux-service-steps.ts";
+import { EXTERNAL_MASTER_RECORD } from "../state/adoption-records.ts";
 import { forgetStoppedFiles } from "./actions/forget-stopped-files.ts";
 import {
   setNodeConfig,
@@ -190,6 +191,10 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "await-synced": async (ctx, step) => waitForReplicaSync(ctx, step.node, step.stallTimeoutMs),
   "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node, step.stamp),
   "renew-certificates": async (ctx) => ctx.runtime.certificates.renew(),
+  "set-adopted-ca": async ({ runtime }, { isTrusted }) =>
+    runtime.certificates.setAdoptedCa?.(
+      isTrusted ? ((await runtime.store.read(EXTERNAL_MASTER_RECORD))?.ca ?? null) : null,
+    ),
   "reload-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
   "set-users": async (ctx, step) => {
     for (const node of step.nodes) await setNodeAclUsers(ctx, node);

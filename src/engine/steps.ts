@@ -84,6 +84,7 @@ export type Step =
   /** A null `stamp` deletes all data that was ever set aside. */
   | { do: "delete-aside"; node: NodeId; stamp: number | null }
   | { do: "renew-certificates" }
+  | { do: "set-adopted-ca"; isTrusted: boolean }
   | { do: "reload-certificate"; node: NodeId }
   | { do: "accept-passwords"; node: NodeId; users: AclUser[] }
   | { do: "use-passwords"; node: NodeId }
@@ -237,6 +238,8 @@ export function describeStep(step: Step): string {
       return `delete the previous data of ${step.node}`;
     case "renew-certificates":
       return "generate new certificates for every node, Sentinel and client, or check the supplied one";
+    case "set-adopted-ca":
+      return `${step.isTrusted ? "add the old servers' CA to" : "remove the old servers' CA from"} the CAs that the cluster trusts`;
     case "reload-certificate":
       return `reload the certificate of ${step.node} without a restart`;
     case "accept-passwords":

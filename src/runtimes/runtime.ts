@@ -242,6 +242,11 @@ export interface CertificateManager {
    * Absent if `renew` installs the files.
    */
   awaitDistribution?(report: (line: string) => void): Promise<void>;
+  /**
+   * Replaces the CAs that the cluster trusts for an adoption (PEM, or null for none). Running nodes are not affected.
+   * Absent if the servers read a CA file that only the operator can change.
+   */
+  setAdoptedCa?(pem: string | null): Promise<void>;
 }
 
 /** Provides the Redis binaries that the nodes use. */

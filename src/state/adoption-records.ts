@@ -60,6 +60,8 @@ const externalMasterSchema = grantedAccessSchema.extend({
   replicas: z.array(z.object({ ...PEER_FIELDS, priority: z.number().nullable() })).optional(),
   /** The external master's error counters when it was last the master. */
   errorBaseline: errorCountersSchema.nullish(),
+  /** The CAs of the old deployment other than the cluster's own, in PEM format. */
+  ca: z.string().nullish(),
 });
 export type ExternalMaster = z.infer<typeof externalMasterSchema>;
 
@@ -84,6 +86,10 @@ const externalMasterLoginSchema = z.object({
    */
   username: z.string().nullable(),
   password: z.string().nullable(),
+  /** The original replication login of each replica and the access that it was granted, by `HOST:PORT`. */
+  replicas: z
+    .record(z.string(), grantedAccessSchema.extend({ masteruser: z.string(), masterauth: z.string() }))
+    .optional(),
 });
 
 /**

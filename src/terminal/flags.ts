@@ -45,6 +45,7 @@ export const FLAGS = [
   "--as-master",
   "--at <time>",
   "--before-flush",
+  "--ca <file>",
   "--cancel",
   "--census",
   "--client <name>",

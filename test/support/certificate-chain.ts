@@ -32,6 +32,7 @@ export interface ChainOptions {
   key?: `rsa ${"pkcs1" | "pkcs8"}` | `ecdsa ${"sec1" | "pkcs8"}`;
   notBefore?: number;
   notAfter?: number;
+  rootName?: string;
   /** In a renewal, this replaces the intermediate CA. */
   intermediateExpiresAt?: number;
 }
@@ -53,7 +54,11 @@ export interface CertificateChain {
  * the leaf.
  */
 export async function issueCertificateChain(options: ChainOptions = {}): Promise<CertificateChain> {
-  return issueLeaf(await issueCa("CN=Example Root", null, Date.now() + 3650 * DAY_MS), null, options);
+  return issueLeaf(
+    await issueCa(`CN=${options.rootName ?? "Example Root"}`, null, Date.now() + 3650 * DAY_MS),
+    null,
+    options,
+  );
 }
 
 /** The settings for the files that `writeCertificateFiles` writes. */

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { connect as connectSocket, createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { ConnectionOptions } from "node:tls";
 import { onTestFinished, vi } from "vitest";
 import type { Address } from "../../src/cluster/snapshot.ts";
 import { connect, withConnection } from "../../src/redis/connection.ts";
@@ -35,6 +36,20 @@ export async function runCliWithPassword(
   return runVedetteInProcess(dir, ...args, "--yes").finally(() => vi.unstubAllEnvs());
 }
 
+/** The TLS directives of an external server that has no plaintext port, and the options with which a test connects. */
+export interface ExternalTls {
+  lines: string[];
+  client: ConnectionOptions;
+}
+
+/** Returns the directives of a data node that has AOF enabled and accepts `DEBUG REPLICATE`. */
+export function listNodeLines(password: string | null): string[] {
+  const auth = password === null ? [] : [`masterauth ${password}`];
+  const defaults = ["appendonly yes", "repl-diskless-sync-delay 0", "enable-debug-command yes"];
+  // Match the default cluster's memory settings, so that adoption does not change how keys are evicted.
+  return [...defaults, "maxmemory 256mb", "maxmemory-policy allkeys-lru", ...auth];
+}
+
 /**
  * An unmanaged Redis server or Sentinel that runs from a configuration file. It is stopped when the test
  * finishes.
@@ -49,6 +64,7 @@ export class ExternalServer implements Address {
     readonly file: string,
     private readonly flags: string[],
     private readonly binary: string,
+    private readonly tls: ExternalTls | null,
   ) {}
 
   static async start(
@@ -56,15 +72,23 @@ export class ExternalServer implements Address {
     lines: string[] = [],
     flags: string[] = [],
     binary = "redis-server",
+    tls: ExternalTls | null = null,
   ): Promise<ExternalServer> {
     const port = await reserveTestPorts(1);
     const dir = mkdtempSync(join(tmpdir(), "vedette-external-"));
     mkdirSync(join(dir, "conf"));
-    const server = new ExternalServer(port, password, join(dir, "conf", "server.conf"), flags, binary);
+    const server = new ExternalServer(port, password, join(dir, "conf", "server.conf"), flags, binary, tls);
     const auth = password === null ? [] : [`requirepass ${password}`];
     writeFileSync(
       server.file,
-      [`port ${port}`, `bind ${HOST}`, `dir ${dir}`, ...auth, ...lines, ""].join("\n"),
+      [
+        ...(tls === null ? [`port ${port}`] : ["port 0", `tls-port ${port}`, ...tls.lines]),
+        `bind ${HOST}`,
+        `dir ${dir}`,
+        ...auth,
+        ...lines,
+        "",
+      ].join("\n"),
     );
     onTestFinished(async () => {
       await server.stop();
@@ -74,18 +98,15 @@ export class ExternalServer implements Address {
     return server;
   }
 
-  /** Starts a data node that has AOF enabled and accepts `DEBUG REPLICATE`. */
+  /** Starts a data node with the directives of `listNodeLines`. */
   static startNode(password: string | null, ...lines: string[]): Promise<ExternalServer> {
-    const auth = password === null ? [] : [`masterauth ${password}`];
-    const defaults = ["appendonly yes", "repl-diskless-sync-delay 0", "enable-debug-command yes"];
-    // Match the default cluster's memory settings, so that adoption does not change how keys are evicted.
-    const memory = ["maxmemory 256mb", "maxmemory-policy allkeys-lru"];
-    return ExternalServer.start(password, [...defaults, ...memory, ...auth, ...lines]);
+    return ExternalServer.start(password, [...listNodeLines(password), ...lines]);
   }
 
   /** Starts a replica of this server and waits until its replication link is up. */
   async startReplica(...lines: string[]): Promise<ExternalServer> {
-    const replica = await ExternalServer.startNode(this.password, `replicaof ${HOST} ${this.port}`, ...lines);
+    const all = [...listNodeLines(this.password), `replicaof ${HOST} ${this.port}`, ...lines];
+    const replica = await ExternalServer.start(this.password, all, [], this.binary, this.tls);
     await waitForText(() => replica.call("INFO", "replication"), "master_link_status:up");
     return replica;
   }
@@ -97,7 +118,7 @@ export class ExternalServer implements Address {
   async startSentinel(name: string): Promise<ExternalServer> {
     const auth = this.password === null ? [] : [`sentinel auth-pass ${name} ${this.password}`];
     const lines = [`sentinel monitor ${name} ${HOST} ${this.port} 2`, ...auth];
-    const sentinel = await ExternalServer.start(this.password, lines, ["--sentinel"]);
+    const sentinel = await ExternalServer.start(this.password, lines, ["--sentinel"], this.binary, this.tls);
     const id = String(await sentinel.call("SENTINEL", "MYID")).slice(0, 8);
     await waitForText(() => this.call("CLIENT", "LIST", "TYPE", "pubsub"), id);
     return sentinel;
@@ -108,7 +129,8 @@ export class ExternalServer implements Address {
   }
 
   call(command: string, ...args: string[]): Promise<unknown> {
-    const options = { host: HOST, port: this.port, password: this.password, timeoutMs: 3_000 };
+    const { port, password } = this;
+    const options = { host: HOST, port, password, tls: this.tls?.client ?? null, timeoutMs: 3_000 };
     return withConnection(options, (redis) => redis.call(command, ...args));
   }
 

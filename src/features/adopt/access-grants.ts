@@ -19,6 +19,13 @@ export function listUsersToGrant({ topology, secrets }: Context, kind: "redis" |
   return lines.filter(isClusterUser).filter(({ args }) => kind === "redis" || args[0] === "sentinel");
 }
 
+/** Returns the commands with which an external server authenticates to its master as the nodes do. */
+export function buildReplicationLoginCommands({ topology, secrets }: Context): string[][] {
+  return renderAuthLines(topology, topology.redis.nodes[0], secrets)
+    .filter(({ name }) => name === "masteruser" || name === "masterauth")
+    .map(({ name, args: [value = ""] }) => ["CONFIG", "SET", name, value]);
+}
+
 const INTERNAL_USERS: readonly AclUser[] = ACL_USERS.filter((user) => user !== "application");
 
 /**

@@ -4,6 +4,7 @@ import { formatAdoptionWarnings } from "./adoption-report.ts";
 import { parseAddressList } from "./adoption-peers.ts";
 import { formatKeyCount } from "./adoption-preconditions.ts";
 import type { AdoptPlan } from "./plan-adopt.ts";
+import { readCaOption } from "./tls-preflight.ts";
 import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
@@ -43,9 +44,9 @@ export async function runAdoptCommand(invocation: Invocation): Promise<number> {
     sentinels: parseAddressList("--sentinels", options.sentinels),
     replicas: parseAddressList("--replicas", options.replicas),
   };
-  if (action !== "copy" && peers.sentinels.length + peers.replicas.length > 0)
+  if (action !== "copy" && (peers.sentinels.length + peers.replicas.length > 0 || options.ca !== undefined))
     throw new UsageError(
-      `--sentinels and --replicas apply only to ${formatAdvice(vedette`adopt HOST:PORT`)}`,
+      `--sentinels, --replicas and --ca apply only to ${formatAdvice(vedette`adopt HOST:PORT`)}`,
     );
   const reopen = () => openContext(io, options);
   const request = {
@@ -53,6 +54,7 @@ export async function runAdoptCommand(invocation: Invocation): Promise<number> {
     server,
     login: { username, password },
     peers,
+    ca: options.ca === undefined ? null : readCaOption(options.ca),
     reopen,
     accept: parseAcceptedRisks(options),
   };

@@ -19,6 +19,7 @@ import {
   withoutOwnOperation,
 } from "../../engine/preconditions.ts";
 import { assertDataSetFits } from "../restore/assert-capacity.ts";
+import type { Step } from "../../engine/steps.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { appendAdoptionWarningsToError, type AdoptionWarningsAndProblems } from "./adoption-report.ts";
@@ -42,6 +43,7 @@ import {
   findUnavailableCommands,
   listClusterCommands,
 } from "./source-requirements.ts";
+import { grantAccessOnOldReplicas } from "./old-replica-access.ts";
 import { readOldReplicaStates } from "./old-replicas.ts";
 import {
   planSentinelAccessGrants,
@@ -62,13 +64,17 @@ import {
   restoreExternalMasterSettings,
   connectWithClusterCredentials,
   deleteExternalMasterRecords,
+  getExternalTls,
   recordExternalMaster,
   resolveServerAddress,
   type AdoptionKeyCounts,
+  type ExternalLogin,
   type ExternalMasterCredentials,
 } from "./external-master.ts";
 import { planExternalAclGrant, listUsersToGrant } from "./access-grants.ts";
 import { formatKeyCount, formatHostPort, checkAdoptionPreconditions } from "./adoption-preconditions.ts";
+import { planOldCaTrust } from "./old-ca-trust.ts";
+import { preflightTls } from "./tls-preflight.ts";
 import { runTrialLoad } from "./trial-load.ts";
 import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey-decision.ts";
 import { sumKeyCounts } from "../backup/backup-manifest.ts";
@@ -82,7 +88,9 @@ export interface AdoptRequest {
   do: "copy" | "rollback" | "commit";
   /** The server to adopt, as `HOST:PORT`. Null unless the action is `copy`. */
   server: string | null;
-  login: ExternalMasterCredentials;
+  login: ExternalLogin;
+  /** The content of `--ca`. */
+  ca?: string | null;
   /** The old server's Sentinels and replicas, as named by the operator. No other address receives a password. */
   peers: AdoptedSentinelsAndReplicas;
   /** Returns a context with the current secrets: ending an adoption rotates the internal passwords. */
@@ -161,15 +169,15 @@ export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
 async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposal<AdoptPlan>> {
   const server = await resolveServerAddress(request.server ?? "");
   const snapshot = await observeCluster(ctx);
-  const inspection = await assertAdoptable(ctx, snapshot, server, request, (bytes) =>
-    runTrialLoad(ctx, server, request.login, bytes),
+  const inspection = await assertAdoptable(ctx, snapshot, server, request, (login, bytes) =>
+    runTrialLoad(ctx, server, login, bytes),
   );
   const keys = sumKeyCounts(inspection.keys);
   const { name, security } = ctx.topology;
   const credentialsNotice =
     security.auth === "off" ? "" : " The server will receive the users and passwords of this cluster.";
   const text = `Replicate ${formatHostPort(server)} (${formatKeyCount(keys)}) into ${name} and point the Sentinels at it as master?${credentialsNotice}`;
-  const steps = await getRepointMasterSteps(ctx, snapshot, server);
+  const steps = await getCopySteps(ctx, snapshot, { ...server, ca: inspection.ca });
   const { preflight } = inspection;
   return {
     plan: {
@@ -189,14 +197,34 @@ async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposa
   };
 }
 
+/** Returns the steps that make the cluster trust the server, and follow it as its master. */
+async function getCopySteps(
+  ctx: Context,
+  snapshot: Snapshot,
+  server: Address & Pick<ExternalMaster, "ca">,
+  knownEpoch = 0,
+): Promise<Step[]> {
+  return [
+    ...planOldCaTrust(ctx, snapshot, server, { isTrusted: true, restartsSentinels: false }),
+    ...(await getRepointMasterSteps(ctx, snapshot, server, knownEpoch)),
+  ];
+}
+
+/** An inspected server that can be adopted, and how to connect to it. */
+interface AdoptableSource extends SourceInspection {
+  preflight: PreflightReport | null;
+  ca: string | null;
+  login: ExternalMasterCredentials;
+}
+
 /** Inspects a server and throws, without changing anything, if it cannot be adopted into this cluster now. */
 async function assertAdoptable(
   ctx: Context,
   snapshot: Snapshot,
   server: Address,
   request: AdoptRequest,
-  tryLoading: (memoryBytes: number) => Promise<TrialLoadResult>,
-): Promise<SourceInspection & { preflight: PreflightReport | null }> {
+  tryLoading: (login: ExternalMasterCredentials, memoryBytes: number) => Promise<TrialLoadResult>,
+): Promise<AdoptableSource> {
   const activity = `adopting ${request.server}`;
   const recorded = await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD);
   if (recorded !== null && (recorded.isSynced || formatHostPort(recorded) !== formatHostPort(server))) {
@@ -225,10 +253,14 @@ async function assertAdoptable(
     sentinels: [...request.peers.sentinels, ...(recorded?.sentinels ?? [])],
     replicas: [...request.peers.replicas, ...(recorded?.replicas ?? [])],
   };
-  const inspection = await inspectAdoptionSource(ctx, server, request.login, namedPeers.sentinels, activity);
+  // An interrupted adoption has passed this check. Each connection still verifies its server.
+  const tls = recorded === null ? await preflightTls(ctx, server, request, activity) : null;
+  const ca = (recorded ?? tls)?.ca ?? null;
+  const login = { ...request.login, tls: getExternalTls(ctx, ca) };
+  const inspection = await inspectAdoptionSource(ctx, server, login, namedPeers.sentinels, activity);
   const refusal = checkAdoptionPreconditions(ctx.topology, snapshot, server, inspection);
   if (refusal !== null) throw createRefusalError(`${activity}: ${refusal.reason}`, refusal.next);
-  const replicas = await confirmPeers(ctx, server, inspection, namedPeers, request);
+  const replicas = await confirmPeers(ctx, server, inspection, namedPeers, { ...request, login });
   const { bytes } = inspection;
   if (bytes === null)
     throw createRefusalError(
@@ -251,16 +283,17 @@ async function assertAdoptable(
     activity,
   );
   // An interrupted adoption has passed this check, and a refusal now could leave the Sentinels stopped.
-  if (recorded !== null) return { ...inspection, replicas, preflight: null };
-  const redis = await connectToExternalServer(server, request.login);
+  if (recorded !== null) return { ...inspection, replicas, ca, login, preflight: null };
+  const redis = await connectToExternalServer(server, login);
   try {
-    const preflight = await preflightAdoption(ctx, snapshot, redis, request.accept ?? [], () =>
-      tryLoading(bytes),
+    const report = await preflightAdoption(ctx, snapshot, redis, request.accept ?? [], () =>
+      tryLoading(login, bytes),
     );
+    const preflight = { ...report, ...(tls && { tls: tls.report }) };
     // A user that has the name of one of the cluster's users can be neither declared nor accepted, so that refusal comes first.
     await planExternalAclGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
     assertPreflightPassed(activity, preflight);
-    return { ...inspection, replicas, preflight };
+    return { ...inspection, replicas, ca, login, preflight };
   } finally {
     redis.close();
   }
@@ -274,25 +307,31 @@ async function startAdoption(
   const server = await resolveServerAddress(request.server ?? "");
   const snapshot = withoutOwnOperation(await observeCluster(ctx));
   // The plan has passed its trial load. If the data has changed since, the initial sync fails and is rolled back.
-  const { sentinels, replicas } = await assertAdoptable(ctx, snapshot, server, request, async () => ({
-    isLoaded: true,
-  }));
+  const { sentinels, replicas, ca, login } = await assertAdoptable(
+    ctx,
+    snapshot,
+    server,
+    request,
+    async () => ({
+      isLoaded: true,
+    }),
+  );
   const { store } = ctx.runtime;
   const recorded = await store.read(EXTERNAL_MASTER_RECORD);
-  const redis = await connectToExternalServer(server, request.login);
+  const redis = await connectToExternalServer(server, login);
   let externalMaster = recorded;
   try {
-    const peers = await readPeerStates(ctx, { sentinels, replicas }, recorded, request.login);
+    const peers = await readPeerStates(ctx, { sentinels, replicas }, recorded, login);
     if (externalMaster === null) {
       await saveUnmanagedUsers(ctx);
-      externalMaster = await recordExternalMaster(ctx, redis, server, peers, request.login);
+      externalMaster = await recordExternalMaster(ctx, redis, server, { ...peers, ca }, login);
     } else {
       externalMaster = { ...externalMaster, ...peers };
       await store.write(EXTERNAL_MASTER_RECORD, externalMaster);
     }
     try {
       await grantAccessOnExternalMaster(ctx, redis, externalMaster);
-      await grantAccessOnOldSentinels(ctx, externalMaster.sentinels, request.login);
+      await grantAccessOnOldSentinels(ctx, externalMaster.sentinels, login);
       await assertClusterHasAccess(ctx, externalMaster);
     } catch (error) {
       if (recorded !== null) throw error;
@@ -301,7 +340,7 @@ async function startAdoption(
         `the old deployment may still have the cluster's users, masterauth and replica-priority 0 (${describeError(cause)}): check them there`,
       ];
       const problems = [
-        ...(await restoreOldSentinelAuth(ctx, externalMaster, request.login).catch(describeLeftovers)),
+        ...(await restoreOldSentinelAuth(ctx, externalMaster, login).catch(describeLeftovers)),
         ...(await restoreExternalMasterSettings(ctx, redis, externalMaster).catch(describeLeftovers)),
       ];
       const report = await beginRevokingExternalAccess(ctx).then(
@@ -321,10 +360,11 @@ async function startAdoption(
     redis.close();
   }
   try {
+    await grantAccessOnOldReplicas(ctx, externalMaster, login);
     // When two groups of Sentinels disagree, the higher config epoch wins.
     const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));
     const baseline = await countFullResyncs(ctx, externalMaster);
-    const steps = await getRepointMasterSteps(ctx, snapshot, server, epoch);
+    const steps = await getCopySteps(ctx, snapshot, externalMaster, epoch);
     await runSteps(ctx, "adopt", lease, steps, {
       executors: promotionExecutors,
       beforeStep: async (step) => {
@@ -339,8 +379,7 @@ async function startAdoption(
     });
     await store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isSynced: true, isRollingBack: false });
   } catch (error) {
-    if (error instanceof AdoptionInitialSyncError)
-      throw await rollBackFailedSync(ctx, lease, request.login, error);
+    if (error instanceof AdoptionInitialSyncError) throw await rollBackFailedSync(ctx, lease, login, error);
     throw new VedetteError(describeError(error), {
       cause: error,
       next: advise`run the same command again to resume, or run ${vedette`adopt --rollback`} to restore the server's original state`,

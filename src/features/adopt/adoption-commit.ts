@@ -28,9 +28,10 @@ import {
   deleteExternalMasterRecords,
   requireExternalMaster,
   resolveLogin,
-  type ExternalMasterCredentials,
+  type ExternalLogin,
 } from "./external-master.ts";
 import { restoreNodePriorities } from "./initial-sync.ts";
+import { findRemainingOldCa, planOldCaTrust, previewOldCaRemoval } from "./old-ca-trust.ts";
 import { retireOldSentinels } from "./old-sentinels.ts";
 import { planSentinelStops, type AdoptPlan } from "./plan-adopt.ts";
 import { planTakeover, selectTakeover, type Takeover } from "./plan-takeover.ts";
@@ -60,6 +61,7 @@ export async function proposeAdoptionCommit(
       ? []
       : [`no node has replaced the old master, so this promotes ${describeTakeover(takeover)}`]),
     ...(await previewPostAdoptionAclReset(ctx)),
+    ...previewOldCaRemoval(ctx, externalMaster),
   ];
   const steps = takeover === null ? [] : await getTakeoverSteps(ctx, snapshot, takeover);
   return {
@@ -70,13 +72,13 @@ export async function proposeAdoptionCommit(
 
 /**
  * Finishes an adoption: promotes a node if none is the master yet, resets the Sentinels one at a time so that they
- * forget the old server, starts revoking the shared passwords, and deletes the server's record.
+ * forget the old server, stops trusting its CA, starts revoking the shared passwords, and deletes the server's record.
  *
  * @param plan the confirmed plan. Throws if a promotion is needed that it does not include.
  */
 export async function commitAdoption(
   ctx: Context,
-  { login, accept = [] }: { login: ExternalMasterCredentials; accept?: readonly string[] },
+  { login, accept = [] }: { login: ExternalLogin; accept?: readonly string[] },
   plan: AdoptPlan,
 ): Promise<AdoptionStageResult> {
   const { externalMaster, takeover } = await assertCommitAllowed(ctx, accept);
@@ -85,7 +87,11 @@ export async function commitAdoption(
       reason: "the master changed after the plan was confirmed",
       next: advise`run ${vedette`adopt --commit`} again to review the new plan`,
     });
-  const warnings = await retireOldSentinels(ctx, externalMaster, await resolveLogin(ctx, login));
+  const warnings = await retireOldSentinels(
+    ctx,
+    externalMaster,
+    await resolveLogin(ctx, externalMaster, login),
+  );
   if (takeover !== null)
     warnings.push(await withLease(ctx, "adopt --commit", "change", (lease) => takeOver(ctx, lease)));
   // A reset may be refused, so the record is deleted only afterwards and the command can be repeated.
@@ -93,8 +99,13 @@ export async function commitAdoption(
   // stopped old Sentinels may prevent a failover majority.
   // Reset all of them: a forged peer that still answers is not stale, and would receive the rotated password.
   await resetSentinels(ctx, { all: true, spacingMs: 0 });
-  await withLease(ctx, "adopt --commit", "change", async () => {
-    warnings.push(...(await beginRevokingExternalAccess(ctx)));
+  await withLease(ctx, "adopt --commit", "change", async (lease) => {
+    const steps = planOldCaTrust(ctx, await observeCluster(ctx), externalMaster, {
+      isTrusted: false,
+      restartsSentinels: true,
+    });
+    if (steps.length > 0) await runSteps(ctx, "adopt --commit", lease, steps);
+    warnings.push(...findRemainingOldCa(ctx, externalMaster), ...(await beginRevokingExternalAccess(ctx)));
     await deleteExternalMasterRecords(ctx);
   });
   return { keys: null, problems: [], warnings };

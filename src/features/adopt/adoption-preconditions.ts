@@ -34,7 +34,7 @@ export function checkAdoptionPreconditions(
   server: Address,
   status: ExternalMasterStatus,
 ): OperationRefusal | null {
-  const { name, security, sentinel } = topology;
+  const { name, sentinel } = topology;
   // When an adoption resumes, the replicas' keys came from the server. Clients may have written a master's keys.
   const masters = snapshot.nodes.filter(({ role }) => role === "master");
   const keyCount = Math.max(0, ...masters.map(({ keys }) => sumKeyCounts(keys ?? {})));
@@ -78,11 +78,6 @@ export function checkAdoptionPreconditions(
     return {
       reason: `${status.sentinelCount} Sentinels monitor the server and would outvote the ${sentinel.nodes.length} Sentinels of ${name}`,
       next: advise`set ${setting("sentinel.count", status.sentinelCount)} in ${CONFIG_FILE}, run ${APPLY_CONFIG}, then retry`,
-    };
-  if (security.tls !== null)
-    return {
-      reason: "the nodes accept only TLS connections, so the server could not replicate from them",
-      next: advise`disable ${setting("security.tls")} for the adoption and enable it afterward`,
     };
   if (usesBridgeNetwork(topology) && isLoopback(server.host))
     return {

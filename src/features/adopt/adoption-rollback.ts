@@ -50,9 +50,11 @@ import {
   requireExternalMaster,
   resolveLogin,
   type AdoptionKeyCounts,
+  type ExternalLogin,
   type ExternalMasterCredentials,
 } from "./external-master.ts";
 import { restoreNodePriorities } from "./initial-sync.ts";
+import { findRemainingOldCa, planOldCaTrust } from "./old-ca-trust.ts";
 import { restoreOldReplicas } from "./old-replicas.ts";
 import { waitForOldSentinelsToFailBack, resetOldSentinels, restoreOldSentinelAuth } from "./old-sentinels.ts";
 import { planMasterReassignment, type AdoptPlan } from "./plan-adopt.ts";
@@ -84,14 +86,11 @@ export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<Ad
   const text = detaches
     ? `Detach ${server} and restore its original state? ${ctx.topology.name} continues independently with the data that it has replicated.`
     : `Make ${server} master again? Writes are paused for a few seconds.`;
-  const steps =
-    !detaches && isPromotionPending(snapshot)
+  const steps = detaches
+    ? await getDetachSteps(ctx, snapshot, externalMaster)
+    : isPromotionPending(snapshot)
       ? []
-      : await getRepointMasterSteps(
-          ctx,
-          snapshot,
-          detaches ? selectMasterAfterDetach(ctx, snapshot) : externalMaster,
-        );
+      : await getRepointMasterSteps(ctx, snapshot, externalMaster);
   const question = createImpactConfirmationPrompt(
     detaches ? await previewPostAdoptionAclReset(ctx) : [],
     text,
@@ -110,7 +109,7 @@ export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<Ad
 export async function rollBackAdoption(
   ctx: Context,
   lease: Lease,
-  providedLogin: ExternalMasterCredentials,
+  providedLogin: ExternalLogin,
   confirmedDetach?: boolean,
 ): Promise<AdoptionStageResult> {
   const { externalMaster, snapshot, detaches } = await determineRollbackStage(ctx);
@@ -119,7 +118,7 @@ export async function rollBackAdoption(
       `rolling back to ${formatHostPort(externalMaster)}: the server became ${detaches ? "the master" : "a replica"} after the plan was confirmed`,
       advise`run ${vedette`adopt --rollback`} again to review the new plan`,
     );
-  const login = await resolveLogin(ctx, providedLogin);
+  const login = await resolveLogin(ctx, externalMaster, providedLogin);
   if (!detaches) {
     const problems = isPromotionPending(snapshot)
       ? await promoteOldServer(ctx, externalMaster)
@@ -128,11 +127,11 @@ export async function rollBackAdoption(
     // to it again.
     problems.push(
       ...(await waitForOldSentinelsToFailBack(ctx, externalMaster, login)),
-      ...(await restoreOldReplicas(externalMaster, login, false)),
+      ...(await restoreOldReplicas(ctx, externalMaster, login, false)),
     );
     return { keys: await countAdoptionKeys(ctx, externalMaster), problems, warnings: [] };
   }
-  const steps = await getRepointMasterSteps(ctx, snapshot, selectMasterAfterDetach(ctx, snapshot));
+  const steps = await getDetachSteps(ctx, snapshot, externalMaster);
   const detachedIndex = steps.findIndex((step) => step.do === "set-initial-master");
   const problems = await waitForOldSentinelsToFailBack(ctx, externalMaster, login);
   // this is the first change, because it may be refused
@@ -140,7 +139,7 @@ export async function rollBackAdoption(
   await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: true });
   // Restore the replicas before the nodes detach. Otherwise a replica of a node would stay with the cluster,
   // as would the Sentinels that monitor it.
-  problems.push(...(await restoreOldReplicas(externalMaster, login, true)));
+  problems.push(...(await restoreOldReplicas(ctx, externalMaster, login, true)));
   await runSteps(ctx, "adopt --rollback", lease, steps.slice(0, detachedIndex), {
     executors: promotionExecutors,
   });
@@ -159,13 +158,24 @@ export async function rollBackAdoption(
       if (step.do === "await" && step.condition === "settled") await restoreNodePriorities(ctx, lease);
     },
   });
-  const warnings = await beginRevokingExternalAccess(ctx);
+  const warnings = [...(await beginRevokingExternalAccess(ctx)), ...findRemainingOldCa(ctx, externalMaster)];
   if (externalMaster.sentinels.length > 0 && ctx.secrets.passwords !== null)
     warnings.push(
       `the old Sentinels now use the credentials that were passed to ${formatAdvice(vedette`adopt`)}, because Sentinel does not reveal its auth-pass; if they used a different password before, restore it with SENTINEL SET`,
     );
   await deleteExternalMasterRecords(ctx);
   return { keys: null, problems, warnings };
+}
+
+/** Returns the steps that promote a node. The trust in the old CA ends just before the Sentinels start again. */
+async function getDetachSteps(ctx: Context, snapshot: Snapshot, server: ExternalMaster): Promise<Step[]> {
+  const steps = await getRepointMasterSteps(ctx, snapshot, selectMasterAfterDetach(ctx, snapshot));
+  const distrust = planOldCaTrust(ctx, snapshot, server, { isTrusted: false, restartsSentinels: false });
+  return steps.toSpliced(
+    steps.findIndex((step) => step.do === "start"),
+    0,
+    ...distrust,
+  );
 }
 
 /**

@@ -1,4 +1,5 @@
 import { lookup } from "node:dns/promises";
+import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
@@ -7,7 +8,6 @@ import type { ConnectionCredentials } from "../../redis/access.ts";
 import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getKeyspaceInfo, getMemoryInfo, getReplicationInfo } from "../../redis/info.ts";
 import { findServerUid } from "../../redis/socket-owner.ts";
-import { renderAuthLines } from "../../runtimes/shared/node-config/auth-config.ts";
 import {
   EXTERNAL_MASTER_RECORD,
   EXTERNAL_MASTER_LOGIN_RECORD,
@@ -21,14 +21,29 @@ import {
   planExternalAclGrant,
   buildAclGrantCommands,
   buildAclRevokeCommands,
+  buildReplicationLoginCommands,
   callAllOrThrow,
   listUsersToGrant,
 } from "./access-grants.ts";
 import { formatHostPort, type ExternalMasterStatus } from "./adoption-preconditions.ts";
 import { sumKeyCounts } from "../backup/backup-manifest.ts";
 
-/** The credentials for the external master. */
-export type ExternalMasterCredentials = Pick<ConnectionCredentials, "username" | "password">;
+/** The operator's login on the external master. */
+export type ExternalLogin = Pick<ConnectionCredentials, "username" | "password">;
+
+/** That login, with the TLS options of `getExternalTls`. */
+export type ExternalMasterCredentials = ExternalLogin & Pick<ConnectionCredentials, "tls">;
+
+/**
+ * Returns the TLS options for the old deployment, or null if the cluster has TLS off. They work whether or not the
+ * cluster trusts `ca` yet, and accept only a certificate that lists the server's address.
+ */
+export function getExternalTls(
+  { access: { tls } }: Context,
+  ca: string | null | undefined,
+): ConnectionOptions | null {
+  return tls && { ...tls, ca: [tls.ca ?? [], ca ?? []].flat(), checkServerIdentity };
+}
 
 /**
  * Parses `HOST:PORT` and resolves a host name to an IPv4 address, because replicas and Sentinels report IP
@@ -73,7 +88,7 @@ export async function isAddressOf(
  */
 export function connectToExternalServer(
   { host, port, owner }: Address & { owner?: number | null | undefined },
-  { username, password }: ExternalMasterCredentials,
+  { username, password, tls }: ExternalMasterCredentials,
 ): Promise<RedisConnection> {
   const owners = owner === undefined ? {} : { trustedUids: owner === null ? [] : [owner] };
   return connect({
@@ -81,6 +96,7 @@ export function connectToExternalServer(
     port,
     username,
     password,
+    tls,
     ...owners,
     timeoutMs: stretchTimeout(3 * QUERY_TIMEOUT_MS),
   });
@@ -97,6 +113,7 @@ export async function connectWithClusterCredentials(
   const { access } = await trustExternalMasterOsUser(ctx);
   return connect({
     ...access,
+    tls: getExternalTls(ctx, externalMaster.ca),
     host: externalMaster.host,
     port: externalMaster.port,
     timeoutMs: stretchTimeout(3 * QUERY_TIMEOUT_MS),
@@ -128,8 +145,8 @@ export async function recordExternalMaster(
   ctx: Context,
   redis: RedisConnection,
   server: Address,
-  peers: Pick<ExternalMaster, "sentinels" | "replicas">,
-  login: ExternalMasterCredentials,
+  deployment: Pick<ExternalMaster, "sentinels" | "replicas" | "ca">,
+  { username, password }: ExternalLogin,
 ): Promise<ExternalMaster> {
   const grant = await planExternalAclGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
   const externalMaster: ExternalMaster = {
@@ -139,13 +156,13 @@ export async function recordExternalMaster(
     priority: (await getConfigValue(redis, "replica-priority")) ?? "100",
     owner: await findServerUid(server),
     isSynced: false,
-    ...peers,
+    ...deployment,
     errorBaseline: await readReplicationErrorBaseline(redis),
   };
   const { store } = ctx.runtime;
   const masteruser = (await getConfigValue(redis, "masteruser")) ?? "";
   const masterauth = (await getConfigValue(redis, "masterauth")) ?? "";
-  await store.write(EXTERNAL_MASTER_LOGIN_RECORD, { masteruser, masterauth, ...login });
+  await store.write(EXTERNAL_MASTER_LOGIN_RECORD, { masteruser, masterauth, username, password });
   await store.write(EXTERNAL_MASTER_RECORD, externalMaster);
   return externalMaster;
 }
@@ -174,11 +191,9 @@ export async function grantAccessOnExternalMaster(
   redis: RedisConnection,
   externalMaster: ExternalMaster,
 ): Promise<void> {
-  const lines = renderAuthLines(ctx.topology, ctx.topology.redis.nodes[0], ctx.secrets);
-  const settings = lines.filter(({ name }) => name === "masteruser" || name === "masterauth");
   await callAllOrThrow(redis, [
     ...buildAclGrantCommands(listUsersToGrant(ctx, "redis"), externalMaster),
-    ...settings.map(({ name, args: [value = ""] }) => ["CONFIG", "SET", name, value]),
+    ...buildReplicationLoginCommands(ctx),
     // The server is kept only for rollback, so Sentinel must never promote it.
     ["CONFIG", "SET", "replica-priority", "0"],
   ]);
@@ -233,12 +248,14 @@ export async function countAdoptionKeys(
  * adopted.
  */
 export async function resolveLogin(
-  { runtime }: Context,
-  providedLogin: ExternalMasterCredentials,
+  ctx: Context,
+  { ca }: ExternalMaster,
+  providedLogin: ExternalLogin,
 ): Promise<ExternalMasterCredentials> {
-  return providedLogin.password === null
-    ? ((await runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD)) ?? providedLogin)
-    : providedLogin;
+  const saved =
+    providedLogin.password === null ? await ctx.runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD) : null;
+  const { username, password } = saved ?? providedLogin;
+  return { username, password, tls: getExternalTls(ctx, ca) };
 }
 
 /** Returns the record of the server that is being adopted, and throws a refusal if there is none. */

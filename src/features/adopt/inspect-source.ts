@@ -23,11 +23,10 @@ import {
 import { discoverSentinels, listMonitoredReplicas } from "./old-sentinels.ts";
 import {
   checkCommandsAvailable,
+  checkReplicationTransport,
   checkSourceRequirements,
   findUnavailableCommands,
-  isTlsPort,
   OLD_REPLICA_COMMANDS,
-  TLS_ONLY_REFUSAL,
 } from "./source-requirements.ts";
 
 /**
@@ -63,19 +62,27 @@ export async function confirmPeers(
   ]);
   assertNone(checkAdoptionPeersAllowlisted({ sentinels, replicas: all }, namedPeers));
   const distinct = [...new Map(all.map((each) => [formatHostPort(each), each])).values()];
-  for (const replica of distinct) assertNone(await checkOldReplicaCommands(replica, request.login));
+  for (const replica of distinct) assertNone(await checkOldReplica(ctx, replica, request.login));
   return distinct;
 }
 
-/** Checks that a rollback could restore a replica. One that cannot be queried passes: the rollback reports it. */
-async function checkOldReplicaCommands(
+/**
+ * Checks that a replica could follow a node, and that a rollback could restore it. One that cannot be queried passes:
+ * the rollback reports it.
+ */
+async function checkOldReplica(
+  { topology }: Context,
   replica: Address,
   login: ExternalMasterCredentials,
 ): Promise<OperationRefusal | null> {
-  const unavailable = await connectToExternalServer(replica, login)
-    .then((redis) => findUnavailableCommands(redis, OLD_REPLICA_COMMANDS))
-    .catch(() => null);
-  return unavailable && checkCommandsAvailable(replica, login.username, unavailable);
+  try {
+    const redis = await connectToExternalServer(replica, login);
+    const transport = await checkReplicationTransport(topology, redis).catch(() => null);
+    const unavailable = await findUnavailableCommands(redis, OLD_REPLICA_COMMANDS);
+    return checkCommandsAvailable(replica, login.username, unavailable) ?? transport;
+  } catch {
+    return null;
+  }
 }
 
 /**
@@ -105,9 +112,8 @@ export async function inspectAdoptionSource(
   const connect = () => connectToExternalServer(server, login);
   const refuse = ({ reason, next }: OperationRefusal, cause?: unknown) =>
     new VedetteError(`${activity}: ${reason}; nothing was changed`, { code: "REFUSED", cause, next });
-  const explainFailure = async (cause: unknown): Promise<never> => {
+  const explainFailure = (cause: unknown): never => {
     const kind = cause instanceof RedisError ? cause.kind : null;
-    if (kind === "closed" && (await isTlsPort(server))) throw refuse(TLS_ONLY_REFUSAL, cause);
     const next =
       // allow-text-match: an error reply of Redis
       kind === "auth" || describeError(cause).includes("NOPERM")

@@ -5,6 +5,8 @@ import { getReplicationInfo } from "../../redis/info.ts";
 import { findServerUid } from "../../redis/socket-owner.ts";
 import type { ExternalMaster } from "../../state/adoption-records.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
+import type { Context } from "../../engine/context.ts";
+import { revokeAccessOnOldReplica } from "./old-replica-access.ts";
 import { connectToExternalServer, isAddressOf, type ExternalMasterCredentials } from "./external-master.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 
@@ -30,10 +32,11 @@ export function readOldReplicaStates(
  * Points the old server's replicas back at it, in memory and in their configuration files. After a switchover the Sentinels have
  * attached them to a node of the cluster.
  *
- * @param isFinal also restore `replica-priority`, which the operator had to set to 0 for the switchover
+ * @param isFinal also restore the users, the replication login, and `replica-priority`, which the operator had to set to 0 for the switchover
  * @returns one message for each replica that could not be restored
  */
 export async function restoreOldReplicas(
+  ctx: Context,
   externalMaster: ExternalMaster,
   login: ExternalMasterCredentials,
   isFinal: boolean,
@@ -42,7 +45,10 @@ export async function restoreOldReplicas(
   for (const replica of externalMaster.replicas ?? []) {
     const priority = isFinal ? replica.priority : null;
     try {
-      await withReplica(replica, login, (redis) => restoreReplica(redis, externalMaster, priority));
+      await withReplica(replica, login, async (redis) => {
+        if (isFinal) await revokeAccessOnOldReplica(ctx, redis);
+        await restoreReplica(redis, externalMaster, priority);
+      });
       if (isFinal && priority === null)
         problems.push(
           `the original replica-priority of ${formatHostPort(replica)} is unknown: check it with CONFIG GET replica-priority there`,
@@ -53,8 +59,12 @@ export async function restoreOldReplicas(
         ...(priority === null ? [] : [`CONFIG SET replica-priority ${priority}`]),
         "CONFIG REWRITE",
       ];
+      const access =
+        isFinal && ctx.topology.security.auth === "acl"
+          ? "check its users, masteruser and masterauth, and "
+          : "";
       problems.push(
-        `the replica ${formatHostPort(replica)} was not restored (${describeError(error)}): run ${commands.join(", ")} there`,
+        `the replica ${formatHostPort(replica)} was not restored (${describeError(error)}): ${access}run ${commands.join(", ")} there`,
       );
     }
   }

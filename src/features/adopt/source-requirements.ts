@@ -1,8 +1,4 @@
-import { once } from "node:events";
-import { connect as connectTls } from "node:tls";
-import { stretchTimeout } from "../../base/cpu-starvation.ts";
-import { describeError, getErrorCode } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
+import { advise, setting, vedette } from "../../base/remedy.ts";
 import { formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { compareFeatureVersions } from "../../cluster/version-compatibility.ts";
@@ -167,7 +163,7 @@ export async function checkSourceRequirements(
     return (
       (await checkSourceVersion(redis)) ??
       checkCommandsAvailable(redis, user, { disabled, denied: denied.filter(isNeeded) }) ??
-      (await checkPlaintextReplication(redis))
+      (await checkReplicationTransport(topology, redis))
     );
   } finally {
     redis.close();
@@ -185,35 +181,29 @@ async function checkSourceVersion(redis: RedisConnection): Promise<OperationRefu
   };
 }
 
-async function checkPlaintextReplication(redis: RedisConnection): Promise<OperationRefusal | null> {
-  if ((await getConfigValue(redis, "tls-replication")) !== "yes") return null;
+/**
+ * Checks that an old server would replicate from the nodes as they require. Otherwise it would send them its password in
+ * plaintext, or never connect.
+ */
+export async function checkReplicationTransport(
+  { security: { tls } }: Topology,
+  redis: RedisConnection,
+): Promise<OperationRefusal | null> {
+  const server = formatHostPort(redis);
+  const [actual, expected] = [(await getConfigValue(redis, "tls-replication")) ?? "no", tls ? "yes" : "no"];
+  const consequence = "so it could not replicate from the nodes after the switchover";
+  if (actual !== expected)
+    return {
+      reason: `${server} has tls-replication ${actual}, ${consequence}`,
+      next: tls
+        ? "run CONFIG SET tls-replication yes there, and on a replica also REPLICAOF with its master's TLS port; then retry"
+        : advise`set ${setting("security.tls", "on")}, run ${vedette`restart --all-at-once`}, and adopt the server at its TLS port; or run CONFIG SET tls-replication no there`,
+    };
+  const peerNames = (tls && (await getConfigValue(redis, "tls-expected-peer-name"))) ?? "";
+  // A supplied certificate may have those names.
+  if (peerNames === "" || tls?.providedFiles !== null) return null;
   return {
-    reason:
-      "the server has tls-replication yes, so it could not replicate from the nodes after the switchover",
-    next: "run CONFIG SET tls-replication no on the server, then retry",
+    reason: `${server} accepts only a master whose certificate has the name ${peerNames}, ${consequence}`,
+    next: 'run CONFIG SET tls-expected-peer-name "" there, and remove that directive from its Sentinels; then retry',
   };
-}
-
-/** The refusal for a port that `isTlsPort` has recognized. */
-export const TLS_ONLY_REFUSAL: OperationRefusal = {
-  reason: "the server accepts only TLS connections on this port, but an adoption needs a plaintext port",
-  next: advise`on a trusted network, run CONFIG SET port PORT and CONFIG SET tls-replication no on the server, and adopt it at that port; otherwise ${RESTORE_ADVICE}`,
-};
-
-const TLS_PROBE_TIMEOUT_MS = 3_000;
-
-/** Returns true if the server replies to a TLS handshake. Sends no data, so the certificate is not verified. */
-export async function isTlsPort({ host, port }: Address): Promise<boolean> {
-  const socket = connectTls({ host, port, rejectUnauthorized: false }).on("error", () => {});
-  try {
-    await once(socket, "secureConnect", {
-      signal: AbortSignal.timeout(stretchTimeout(TLS_PROBE_TIMEOUT_MS)),
-    });
-    return true;
-  } catch (error) {
-    // With TLS 1.2, a server that requires a client certificate ends the handshake with an alert.
-    return /alert/i.test(getErrorCode(error) ?? describeError(error));
-  } finally {
-    socket.destroy();
-  }
 }

@@ -1,12 +1,19 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, readdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { afterAll, expect, it } from "vitest";
+import { afterAll, expect, it, onTestFinished, vi } from "vitest";
 import { createSilentIo } from "../../../test/support/cli.ts";
 import type { CliOptions } from "../../terminal/options.ts";
-import { rewriteFileArguments, planFileTransfers, runWithFileTransfers } from "./file-transfer.ts";
+import {
+  rewriteFileArguments,
+  planFileTransfers,
+  runWithExternalPassword,
+  runWithFileTransfers,
+} from "./file-transfer.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-files-"));
 const [dump, key] = [join(dir, "dump.rdb.age"), join(dir, "key")];
@@ -75,4 +82,31 @@ it("keeps a file that took the output's name while the command ran", async () =>
   const exporting = exportWithFailedDownload(path, () => writeFileSync(path, "theirs"));
   await expect(exporting).rejects.toThrow("could not be downloaded");
   expect(readFileSync(path, "utf8")).toBe("theirs");
+});
+
+it("gives a forwarded adopt both its CA file and its password, and deletes them afterward", async () => {
+  const [ca, secretsDir] = [join(dir, "old.crt"), join(dir, "secrets")];
+  writeFileSync(ca, "certificate");
+  vi.stubEnv("REDISCLI_AUTH", "ancient");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const execute = ([file = "", ...args]: readonly string[], input = "") =>
+    execFileSync(file, args, { input, encoding: "utf8", env: { PATH: process.env["PATH"] } });
+  let received = "";
+  const invocation = { io: createSilentIo(), args: [], options: { ca }, passthroughArgs: [] };
+  await runWithExternalPassword(invocation, ["adopt", "--ca", ca], {
+    ...POD,
+    filesDir: join(dir, "files"),
+    secretsDir,
+    run: async (_, command, input = "") =>
+      execute(command, typeof input === "string" ? input : await text(input)),
+    runToStream: async () => {},
+    async runVedette(argv, wrapper = []) {
+      expect(argv).not.toContain(ca);
+      received = execute([...wrapper, "sh", "-c", 'echo "$REDISCLI_AUTH" && cat "$2"', ...argv]);
+      return 0;
+    },
+    formatDownloadCommand: () => "",
+  });
+  expect(received).toBe("ancient\ncertificate");
+  expect(readdirSync(secretsDir)).toEqual([]);
 });

@@ -122,24 +122,30 @@ export async function runWithFileTransfers(
 }
 
 /**
- * Runs `adopt` on the target and returns its exit code. Passes the external master's password (`REDISCLI_AUTH`)
+ * Runs `adopt` on the target like `runWithFileTransfers`. Passes the external master's password (`REDISCLI_AUTH`)
  * through a file that is deleted when the command starts, because other users can read arguments, and neither
  * `kubectl exec` nor `ssh` forwards environment variables.
  */
 export async function runWithExternalPassword(
+  invocation: Invocation,
   argv: readonly string[],
   target: TransferTarget,
 ): Promise<number> {
   const password = process.env["REDISCLI_AUTH"] ?? "";
-  if (password === "") return target.runVedette(argv);
+  if (password === "") return runWithFileTransfers(invocation, argv, target);
   const file = `${target.secretsDir}/${randomBytes(6).toString("hex")}`;
-  await target.run(
-    `sending the external master's password to ${target.name}`,
-    buildShellCommand('mkdir -p "${1%/*}" && cat >"$1"', file),
-    password,
-  );
   const loadPassword = 'REDISCLI_AUTH=$(cat "$0") && export REDISCLI_AUTH && rm "$0" && exec "$@"';
-  return target.runVedette(argv, ["sh", "-c", loadPassword, file]);
+  return runWithFileTransfers(invocation, argv, {
+    ...target,
+    async runVedette(args, wrapper = []) {
+      await target.run(
+        `sending the external master's password to ${target.name}`,
+        buildShellCommand('mkdir -p "${1%/*}" && cat >"$1"', file),
+        password,
+      );
+      return target.runVedette(args, [...wrapper, "sh", "-c", loadPassword, file]);
+    },
+  });
 }
 
 /**
@@ -174,6 +180,7 @@ function listFileArguments(argv: readonly string[], { args, options }: ParsedArg
   const candidates: [flag: string | null, path: unknown, use: FileArgument["use"]][] = [
     [null, command === "restore" && args.find(isRestorePath), "dump"],
     ["--identity", identity, "secret"],
+    ["--ca", options.ca, "secret"],
     ["--from-file", fromFile, "secret"],
     ["--out", command === "support-bundle" && (out ?? "./"), "new-output"],
     ["--out", command === "backup" && out, "new-output"],

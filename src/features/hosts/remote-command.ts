@@ -52,7 +52,7 @@ function assertStoreOnHosts({ options: { store } }: WorkstationInvocation): void
 
 /** Runs `vedette adopt` on one host, with the external master's password. */
 export const forwardAdoptToHost: WorkstationHandler = async (invocation, argv) =>
-  runWithExternalPassword(argv, await selectTransferTarget(invocation));
+  runWithExternalPassword(invocation, argv, await selectTransferTarget(invocation));
 
 /** Implements `vedette up` on a workstation. */
 export const runHostsUpCommand: WorkstationHandler = async (invocation, argv) => {

@@ -32,7 +32,7 @@ export async function assertSupervisorPodRunning({ topology }: WorkstationInvoca
 
 /** Runs `vedette adopt` in the supervisor's pod, with the external master's password. */
 export const forwardAdoptToPod: WorkstationHandler = (invocation, argv) =>
-  runWithExternalPassword(argv, createPodTransferTarget(invocation));
+  runWithExternalPassword(invocation, argv, createPodTransferTarget(invocation));
 
 /**
  * Runs the console in the supervisor's pod until this command exits, and exposes it locally with

@@ -165,7 +165,7 @@ function planSupervisorRestart({ runtime }: Topology, isRunning: boolean): Step[
  * Plans the restart of a Sentinel. Its desired state stays "up", so the supervisor starts it if this process
  * is killed midway.
  */
-function planSentinelRestart(node: NodeId, { sentinel }: Topology): Step[] {
+export function planSentinelRestart(node: NodeId, { sentinel }: Topology): Step[] {
   const hasPeers = sentinel.nodes.length > 1;
   return [
     createStopStep(node),

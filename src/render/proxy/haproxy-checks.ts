@@ -195,11 +195,11 @@ const DOWN_STATE_VALUES = [0, 0, 1, 1, 0, 1, 0, 0, 6, 0, 0, 0];
 const EXTERNAL_MASTER_SUFFIX = ":there";
 
 /**
- * Returns the `verifyhost` option for a server. Generated certificates contain the node's name. User-provided
- * ones are verified against the host name, unless it is an IP address, which HAProxy cannot match.
+ * Returns the `verifyhost` option for a server. Generated certificates contain the node's name. Any other
+ * certificate is verified against the host name, unless it is an IP address, which HAProxy cannot match.
  */
 export function formatVerifyHostOption({ security }: Topology, { id, host }: ClusterNode): string {
-  if (security.tls?.providedFiles == null) return ` verifyhost ${id.replace(EXTERNAL_MASTER_SUFFIX, "")}`;
+  if (security.tls?.providedFiles == null && !id.endsWith(EXTERNAL_MASTER_SUFFIX)) return ` verifyhost ${id}`;
   return isIpAddress(host) ? "" : ` verifyhost ${host}`;
 }
 

@@ -48,6 +48,7 @@ import type {
   SupervisorControl,
 } from "../runtime.ts";
 import { describeAddressChanges } from "./address-changes.ts";
+import { writeAdoptedCa } from "../../state/adopted-ca.ts";
 import { ensureCertificates, readCertificates } from "./secrets/certificate-files.ts";
 import { getHelperProcessEnv } from "../shared/os/child-environment.ts";
 import { loadClientTls, getTrustedServerUids } from "./secrets/cluster-secrets.ts";
@@ -286,7 +287,10 @@ export function createPasswordRotator({ topology }: ControlHostState): PasswordR
 
 /** Creates the part that manages the certificate files on this host. */
 export function createCertificateManager({ topology, clock }: ControlHostState): CertificateManager {
+  const { tls } = topology.security;
+  const writesCaFile = tls?.providedFiles === null || RUNTIME_TRAITS[topology.runtime].hasServerUser;
   return {
+    ...(tls !== null && writesCaFile && { setAdoptedCa: async (pem) => writeAdoptedCa(tls, pem) }),
     read: () => readCertificates(topology),
     async renew(): Promise<void> {
       await ensureCertificates(topology, clock.now(), { renew: true });

@@ -385,6 +385,12 @@ function createDockerCertificateManager(docker: DockerCluster): CertificateManag
   const certificates = createCertificateManager(docker);
   return {
     ...certificates,
+    ...(certificates.setAdoptedCa && {
+      async setAdoptedCa(pem: string | null): Promise<void> {
+        await certificates.setAdoptedCa?.(pem);
+        docker.project.writeSecrets();
+      },
+    }),
 
     async renew(): Promise<void> {
       await certificates.renew();

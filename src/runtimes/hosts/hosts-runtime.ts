@@ -147,7 +147,14 @@ export function createHostsRuntime(
       activateNext: (users) => publishAfter(passwords.activateNext(users)),
       deletePrevious: (users) => publishAfter(passwords.deletePrevious(users)),
     },
-    certificates: { ...certificates, renew: () => publishAfter(certificates.renew()) },
+    certificates: {
+      ...certificates,
+      renew: () => publishAfter(certificates.renew()),
+      async setAdoptedCa(pem) {
+        await certificates.setAdoptedCa?.(pem);
+        await store.publishSecrets();
+      },
+    },
     binaries: {
       ...createLocalBinaryProvider(
         cluster,

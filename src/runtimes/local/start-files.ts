@@ -30,6 +30,7 @@ import type { StatePaths } from "../../state/state-paths.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/adoption-records.ts";
 import type { Secrets } from "../interface/credentials.ts";
 import { requireRedisBinaries, type RedisBinaries } from "../control-plane/processes/binaries.ts";
+import { addAdoptedCa } from "../../state/adopted-ca.ts";
 import { readStandaloneScript } from "../control-plane/package-files.ts";
 import type { WorkingConfigContext } from "./local-working-copy.ts";
 import { saveServerBinary } from "./local-binaries.ts";
@@ -97,7 +98,8 @@ export function copyServerTlsFiles(topology: Topology): void {
     const [originals, copies] = [getTlsFiles(tls, identity), getServerTlsFiles(topology, tls, identity)];
     for (const part of ["ca", "key", "cert"] as const) {
       const content = readText(originals[part]);
-      if (content !== null) installLaunchFile(topology, copies[part], content);
+      if (content !== null)
+        installLaunchFile(topology, copies[part], part === "ca" ? addAdoptedCa(tls, content) : content);
     }
   }
 }

@@ -315,6 +315,28 @@ it("removes the cluster's logins from the external server's configuration file o
   });
 });
 
+it("switches over while an old replica runs with its own password, and restores its users and login on rollback", async () => {
+  const { cluster, old, succeed, switchOver, write } = await setUp(ACL, PASSWORD);
+  const replica = await old.startReplica();
+  await succeed("adopt", old.name, "--replicas", replica.name);
+  await replica.call("CONFIG", "SET", "replica-priority", "0");
+  await cluster.waitFor("the replica cannot be promoted", ({ sentinels }) =>
+    sentinels.every(({ replicas }) =>
+      replicas.some(({ port, priority }) => port === replica.port && priority === 0),
+    ),
+  );
+  await switchOver();
+  await write("SET", "key", "switched");
+  await waitForText(() => replica.call("GET", "key"), "switched");
+  await succeed("adopt", "--rollback");
+  await succeed("adopt", "--rollback");
+  expect(await replica.call("ACL", "USERS")).toEqual(["default"]);
+  expect(replica.readConfig()).not.toMatch(/^(masteruser|user operator)/m);
+  expect(replica.readConfig()).not.toContain(cluster.ctx.secrets.passwords?.replication);
+  await old.call("SET", "key", "detached");
+  await waitForText(() => replica.call("GET", "key"), "detached");
+}, 180_000);
+
 it("restores a replica and a Sentinel on rollback that were first named when the adoption resumed", async () => {
   const { cluster, old, succeed } = await setUp(NO_AUTH_YAML, null);
   const { store } = cluster.runtime;

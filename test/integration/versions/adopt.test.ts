@@ -213,7 +213,7 @@ it("adopts a server with its own Sentinels and passwords, redirects their client
 
   const recordedSentinels = externalSentinels.map((address) => ({ ...address, users: [], shared: [] }));
   const stopMonitoring = (login = password) =>
-    retireOldSentinels(running.ctx, { sentinels: recordedSentinels }, { username: null, password: login });
+    retireOldSentinels(running.ctx, { sentinels: recordedSentinels }, { ...NO_CREDENTIALS, password: login });
   expect(await stopMonitoring("wrong")).toEqual(
     externalSentinels.map(() => expect.stringContaining("may still monitor")),
   );

@@ -7,6 +7,7 @@ import { shouldSaveCredentials } from "../../../cluster/backup-location.ts";
 import { getCaFiles, listPasswordNames } from "../../../config/settings/security-settings.ts";
 import { getBackupStoreLocation, type Topology } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
+import { omitAdoptedCa } from "../../../state/adopted-ca.ts";
 import { PASSWORD_ROTATION_RECORD } from "../../../state/rotation-record.ts";
 import { readText } from "../../../state/state-files.ts";
 import { CREDENTIALS_FAILURE_RECORD } from "../../../state/state-records.ts";
@@ -58,7 +59,7 @@ function readCa({ security: { tls }, backup }: Topology): CurrentCredentials["ca
   if (tls.providedFiles === null) {
     const files = getCaFiles(tls);
     const [cert, key] = [readText(files.cert), readText(files.key)];
-    if (cert !== null && key !== null) return { cert, key };
+    if (cert !== null && key !== null) return { cert: omitAdoptedCa(tls, cert), key };
     throw new VedetteError(`${cert === null ? files.cert : files.key} is missing`);
   }
   if (tls.secret?.from !== "vedette up") return null;

@@ -20,6 +20,7 @@ import {
 import { ACL_USERS } from "../../../config/acl-users.ts";
 import type { CommandName } from "../../../redis/command-table.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
+import type { TlsPreflight } from "./tls-report.ts";
 import { findMoveObstacle, type RedisToValkeyMove } from "./redis-to-valkey-decision.ts";
 
 /**
@@ -51,7 +52,7 @@ export interface Migration {
 }
 
 /** A reason to refuse the migration. */
-interface PreflightBlocker {
+export interface PreflightBlocker {
   /** The name to pass to `--accept` to override the blocker, or null if it cannot be overridden. */
   accept: string | null;
   reason: string;
@@ -68,6 +69,8 @@ export interface PreflightReport {
   settings: SettingDifference[] | null;
   /** The source's users. */
   users: AclUserMigrationCheck[] | null;
+  /** Only for an adoption. */
+  tls?: TlsPreflight;
   /** Whether a rollback is possible once the target has been master. */
   rollback: { possible: "yes" | "uncertain" | "no"; reason: string };
   /** The reasons for a refusal. `fix` is the remedy as text. */

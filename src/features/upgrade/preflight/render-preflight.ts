@@ -8,6 +8,7 @@ import {
 import type { JsonHeader } from "../../../base/json-header.ts";
 import { describeListpackRisk } from "../../../cluster/version-compatibility.ts";
 import { PreflightRefusal } from "./preflight-refusal.ts";
+import { formatTlsPreflight } from "./tls-report.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import type { CliOptions } from "../../../terminal/options.ts";
@@ -22,7 +23,8 @@ export function formatPreflight(report: PreflightReport): string {
   const { source, target, rdbCompatible, settings, users, rollback } = report;
   const compatibility = rdbCompatible === null ? "unknown" : rdbCompatible ? "compatible" : "incompatible";
   const risk = describeListpackRisk(target, source);
-  const rows: [string, string[]][] = [
+  const tls: [string, string[]] = ["TLS", report.tls === undefined ? [] : formatTlsPreflight(report.tls)];
+  const inspected: [string, string[]][] = [
     ["source", [formatRdbVersion(source)]],
     ["target", [formatRdbVersion(target)]],
     ["RDB", [risk === null ? compatibility : `${compatibility} (RISK: ${risk})`]],
@@ -30,6 +32,7 @@ export function formatPreflight(report: PreflightReport): string {
     ["users", users?.map(formatUser) ?? ["unknown"]],
     ["rollback", [`${rollback.possible}: ${rollback.reason}`]],
   ];
+  const rows = report.tls !== undefined && source.product === null ? [tls] : [...inspected, tls];
   const lines = rows.flatMap(([label, values]) =>
     values.map((value, i) => `  ${(i === 0 ? label : "").padEnd(8)}  ${value}`),
   );

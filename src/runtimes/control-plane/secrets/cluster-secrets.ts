@@ -5,7 +5,7 @@ import { describeError, tryOrNull, UsageError, VedetteError } from "../../../bas
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { usesBridgeNetwork, type Topology } from "../../../config/topology.ts";
-import { getTlsFiles, type TlsFiles } from "../../../config/settings/security-settings.ts";
+import { getTlsFiles, type TlsFiles, type TlsSettings } from "../../../config/settings/security-settings.ts";
 import { ACL_USERS, type UserPasswords, type AclUser } from "../../../config/acl-users.ts";
 import type { AdditionalPassword, Secrets } from "../../interface/credentials.ts";
 import { readText, replaceFile } from "../../../state/state-files.ts";
@@ -15,6 +15,7 @@ import { getStatePaths } from "../../../state/state-paths.ts";
 import { getManagedPasswordFile, readRotationPasswords } from "./password-rotation-files.ts";
 import { CONTAINER_SERVER_USER } from "../../../render/compose/compose-node-service.ts";
 import { readAdditionalPasswords } from "./additional-passwords.ts";
+import { addAdoptedCa } from "../../../state/adopted-ca.ts";
 import { ensureCertificates } from "./certificate-files.ts";
 import { createServerIdentityCheck } from "./server-identity.ts";
 import { findServerUserId } from "../processes/server-uid.ts";
@@ -58,7 +59,7 @@ function buildSecrets(
   return {
     passwords,
     alternatePasswords: rotationPasswords,
-    tls: tls && loadClientTls(getTlsFiles(tls, "client"), getStatePaths(topology).knownCertificates),
+    tls: tls && loadClientTls(getTlsFiles(tls, "client"), getStatePaths(topology).knownCertificates, tls),
     owners: getTrustedServerUids(topology),
   };
 }
@@ -183,8 +184,13 @@ export function readMountedSecrets(env: NodeJS.ProcessEnv): Secrets {
 /**
  * Loads the CA, certificate and key, and builds the TLS options for connecting to nodes.
  * @param knownFile see `createServerIdentityCheck`
+ * @param settings if given, the CAs of an adoption are trusted too
  */
-export function loadClientTls(files: TlsFiles, knownFile: string | null = null): NonNullable<Secrets["tls"]> {
+export function loadClientTls(
+  files: TlsFiles,
+  knownFile: string | null = null,
+  settings?: TlsSettings,
+): NonNullable<Secrets["tls"]> {
   const [ca, cert, key] = [readPem(files.ca), readPem(files.cert), readPem(files.key)];
   const certificate = cert === null ? null : tryParseCertificate(cert);
   // Omit a server-only certificate and a broken key pair. A node that asks for one would reject them, and the other
@@ -198,7 +204,7 @@ export function loadClientTls(files: TlsFiles, knownFile: string | null = null):
     ...(cert && { certificate: cert }),
     options: {
       rejectUnauthorized: true, // the default depends on NODE_TLS_REJECT_UNAUTHORIZED
-      ...(ca && { ca }),
+      ...(ca && { ca: settings === undefined ? ca : addAdoptedCa(settings, ca) }),
       ...(sendCertificate && cert && key && { cert, key }),
       checkServerIdentity: createServerIdentityCheck(certificate, files.cert, knownFile),
     },
