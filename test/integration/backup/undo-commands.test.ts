@@ -104,6 +104,7 @@ const FIXTURES: { setup: string; damage: string; cases: Record<string, string[]>
         "HDEL K b",
         "HGETDEL K FIELDS 1 b",
         "HSETEX K FXX FIELDS 1 b 5",
+        "HIMPORT PREPARE f a;HIMPORT SET K f 1",
       ],
       overwritten: [
         "HSET K a 5",
@@ -123,6 +124,7 @@ const FIXTURES: { setup: string; damage: string; cases: Record<string, string[]>
         ].map((each) => `${each} FIELDS 1 b`),
         "HSETEX K EX 900 FIELDS 1 b 5",
         "HEXPIRE K 900 FIELDS 1 b;HPERSIST K FIELDS 1 b",
+        "BLESS SET K NO-EVICT;BLESS CLEAR K NO-EVICT",
       ],
     },
   },
@@ -163,6 +165,7 @@ const FIXTURES: { setup: string; damage: string; cases: Record<string, string[]>
       ],
       conflict: ["LSET K 0 x"],
       copied: ["SORT K ALPHA STORE K"],
+      unknown: ["LMOVEM O K LEFT LEFT COUNT 2 BULK", "BLMOVEM K O LEFT LEFT 1 COUNT 2 OBO"],
     },
   },
   {
@@ -181,6 +184,16 @@ const FIXTURES: { setup: string; damage: string; cases: Record<string, string[]>
       overwritten: ["SREM K a c"],
       deleted: ["SPOP K 5"],
       copied: ["SDIFFSTORE K O K"],
+      unknown: [
+        ...[
+          "SEXPIRE K 900",
+          "SPEXPIRE K 900000",
+          `SEXPIREAT K ${FAR}`,
+          `SPEXPIREAT K ${FAR}000`,
+          "SADDEX K EX 900",
+        ].map((each) => `${each} MEMBERS 1 c`),
+        "SEXPIRE K 900 MEMBERS 1 c;SPERSIST K MEMBERS 1 c",
+      ],
     },
   },
   {
@@ -219,7 +232,7 @@ const FIXTURES: { setup: string; damage: string; cases: Record<string, string[]>
         "ZREMRANGEBYLEX K - [b",
       ],
       copied: ["ZDIFFSTORE K 2 O K"],
-      unknown: ["ZADD K NX INCR 1 a"],
+      unknown: ["ZADD K NX INCR 1 a", "ZMOVE K O MIN", "BZMOVE K O MIN 1", "ZMOVEMEMBER K O MEMBERS 1 b"],
     },
   },
   {
