@@ -71,7 +71,7 @@ import {
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { TakeoverWatch } from "./takeover/takeover-watch.ts";
-import { claimStore } from "../backup/catalog/store-writer.ts";
+import { awaitProbation, claimStore } from "../backup/catalog/store-writer.ts";
 
 /** A run that has taken longer reads the manifest again before it replaces it, in case another host has taken over, in ms. */
 const MAX_MANIFEST_AGE_MS = 5_000;
@@ -105,11 +105,12 @@ export async function archiveAof(
   assertArchiveEnabled(ctx);
   return withArchiveLock(ctx, signal, async () => {
     try {
-      const job = await createArchiveRunContext(ctx, store, signal);
+      let job = await createArchiveRunContext(ctx, store, signal);
       await assertStorePresent(ctx, store, job.action);
       const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
       using watch = new TakeoverWatch(job, record);
       await watch.start();
+      if (await awaitProbation(ctx, signal)) job = await createArchiveRunContext(ctx, store, signal);
       await claimStore(ctx, store, job.snapshot, job.action);
       const readAt = clock.monotonic();
       const stored = record.chain === null ? null : await readActiveChain(job, record.chain);

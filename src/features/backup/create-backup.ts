@@ -20,7 +20,7 @@ import { noteNewBackup } from "./catalog/backup-inventory.ts";
 import { assertStorePresent } from "./catalog/missing-store.ts";
 import { releaseBackupFile } from "./catalog/unfinished-backups.ts";
 import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
-import { claimStore } from "./catalog/store-writer.ts";
+import { awaitProbation, claimStore } from "./catalog/store-writer.ts";
 import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
 import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-rdb.ts";
@@ -60,6 +60,7 @@ export async function createBackup(
 ): Promise<BackupManifest> {
   const action = `backing up ${ctx.topology.name}`;
   await waitForDefaultBackup(ctx, signal);
+  await awaitProbation(ctx, signal);
   const observed = await observeCluster(ctx);
   const snapshot = request.holdsLease === true ? withoutOwnOperation(observed) : observed;
   const { node, source } = resolveSourceNode(ctx, snapshot, request, action);

@@ -100,6 +100,21 @@ it("keeps a running cluster's disk out of the store if it is cloned and booted b
   await expectSeparateHistories(original, copy);
 });
 
+it("continues the archive under the same ID after a quick reboot, without the operator", async () => {
+  const { cluster } = await SourceSite.start(SMALL_SITE);
+  const id = await getId(cluster);
+  await callMaster(cluster, "SET", "writer", "before");
+  await runAt(cluster, "down");
+  await cluster.runtime.store.update(WRITER_STAMP_RECORD, (stamp) => ({ ...stamp!, bootId: "earlier" }));
+  await runAt(cluster, "up");
+  await callMaster(cluster, "APPEND", "writer", " and after");
+  await runAt(cluster, "backup", "archive");
+  expect(await getId(cluster)).toBe(id);
+  expect(await runAt(cluster, "restore", "--to-time", "latest", "--inspect", "--", "GET", "writer")).toBe(
+    "before and after\n",
+  );
+});
+
 it("keeps the ID of a stopped cluster that is moved, and gives the left-behind directory a new one", async () => {
   const { cluster: original } = await SourceSite.start(SMALL_SITE);
   const id = await getId(original);

@@ -49,6 +49,21 @@ async function readWriter(
   };
 }
 
+/** Waits as `getProbationMs` requires. Returns true if it has waited, so that an earlier snapshot is too old to act on. */
+export async function awaitProbation(ctx: Context, signal?: AbortSignal): Promise<boolean> {
+  const own = await ctx.runtime.store.read(WRITER_STAMP_RECORD);
+  const getWaitMs = (runningSince: number | null): number =>
+    getProbationMs(own, runningSince, getBootId(), ctx.clock.now());
+  const waitMs = getWaitMs(Infinity) && getWaitMs(getRunningSince(await observeCluster(ctx)));
+  if (waitMs === 0) return false;
+  ctx.report(
+    `waiting ${Math.ceil(waitMs / 1000)}s after the boot, to see whether another cluster writes under this one's ID`,
+  );
+  await ctx.clock.sleep(waitMs, signal);
+  signal?.throwIfAborted();
+  return true;
+}
+
 /**
  * Stamps the configured store before this cluster writes to it, unless it has just done so.
  *
@@ -69,13 +84,7 @@ export async function claimStore(
   const isRecent = own !== null && !hasElapsed(own.at, MIN_STAMP_INTERVAL_MS, clock.now());
   if (origin === null || (isRecent && (getRunningSince(snapshot) ?? 0) <= own.at)) return;
   const name = formatOriginName({ cluster: topology.name, origin });
-  const probationMs = getProbationMs(own, getRunningSince(snapshot), getBootId(), clock.now());
-  if (probationMs > 0) {
-    ctx.report(
-      `waiting ${Math.ceil(probationMs / 1000)}s after the boot, to see whether another cluster writes as ${name}`,
-    );
-    await clock.sleep(probationMs);
-  }
+  await awaitProbation(ctx);
   const { since, isStamped } = await readWriter(ctx, store, snapshot, origin.id);
   if (since === null) throw createCopyRefusal(action, store, name);
   if (!isStamped) await store.prepare(`${name}+stamp`);
