@@ -1,4 +1,12 @@
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -130,4 +138,15 @@ it("reports nothing while a host is unreachable", async () => {
   rmSync(join(dir, "dump-1.rdb"));
   expect(await check({ unreachableHosts: new Map([["b", "timeout"]]) })).toEqual([]);
   expect(await check()).not.toEqual([]);
+});
+
+it("writes no heartbeat while the master is fenced, as between the last archive run and the stop", async () => {
+  const { dir, backUp, check } = setUp();
+  await backUp("dump-20260101-000000");
+  const nodes = buildDefaultCluster().snapshot.nodes.map((node) => ({ ...node, fenced: true }));
+  const heartbeat = join(dir, `cluster-${ORIGIN.id}.heartbeat`);
+  await check({ nodes });
+  expect(existsSync(heartbeat)).toBe(false);
+  await check();
+  expect(existsSync(heartbeat)).toBe(true);
 });

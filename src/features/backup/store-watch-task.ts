@@ -41,15 +41,18 @@ export class BackupStoreWatcher implements SupervisorTask {
   constructor(private readonly ctx: Context) {}
 
   async run(snapshot: Snapshot): Promise<void> {
-    const { topology, runtime, clock } = this.ctx;
+    const { topology, runtime } = this.ctx;
     const { backupInventory, keyBaseline, archive, observedAt, unreachableHosts, outdatedHosts } = snapshot;
     const location = getBackupStoreLocation(topology);
     const isArchiving = archive?.restorableUntil != null;
     const isUsed =
       isArchiving || backupInventory?.location === location || keyBaseline?.location === location;
-    // The heartbeat of a replaced cluster would pass for that of a writable one.
+    const masters = snapshot.nodes.filter(({ role }) => role === "master");
+    const isFenced = masters.length > 0 && masters.every(({ fenced }) => fenced === true);
+    // The heartbeat of a replaced or stopping cluster would pass for that of a writable one.
     if (
       !isUsed ||
+      isFenced ||
       getReplacement(snapshot) !== null ||
       !hasElapsed(this.checkedAt, HEARTBEAT_INTERVAL_MS, observedAt)
     )
@@ -66,7 +69,7 @@ export class BackupStoreWatcher implements SupervisorTask {
     // A heartbeat below the mount point of a missing disk would pass for the store.
     if (!hasBackups && (!isArchiving || (await isStoreMissing(this.ctx, this.store)))) return;
     await claimStore(this.ctx, this.store, snapshot, "writing the heartbeat");
-    await writeStoreHeartbeat(this.store, origin.id, clock.now());
+    await writeStoreHeartbeat(this.store, origin.id, observedAt);
   }
 
   /** Compares the store with the inventory. Returns true if the store has a backup of this cluster. */
