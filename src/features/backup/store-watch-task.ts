@@ -48,7 +48,7 @@ export class BackupStoreWatcher implements SupervisorTask {
     const isUsed =
       isArchiving || backupInventory?.location === location || keyBaseline?.location === location;
     const masters = snapshot.nodes.filter(({ role }) => role === "master");
-    const isFenced = masters.length > 0 && masters.every(({ fenced }) => fenced === true);
+    const isFenced = masters.length > 0 && masters.every(({ fenced }) => fenced);
     // The heartbeat of a replaced or stopping cluster would pass for that of a writable one.
     if (
       !isUsed ||
