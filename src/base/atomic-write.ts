@@ -1,6 +1,10 @@
 import { chmodSync, statSync, writeFileSync } from "node:fs";
 import writeFileAtomic from "write-file-atomic";
 
+// Node.js ignores this signal, so a write past `ulimit -f` fails with EFBIG. write-file-atomic adds and removes a listener for
+// it, which would restore the fatal default.
+process.on("SIGXFSZ", () => {});
+
 const OWNER_WRITE_BIT = 0o200;
 
 /**
