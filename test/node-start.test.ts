@@ -46,7 +46,8 @@ while [ $# -gt 0 ]; do
   case $1 in
     -h) host=$2; shift 2 ;;
     -p) port=$2; shift 2 ;;
-    --no-auth-warning | --tls) shift ;;
+    --version) exit 0 ;;
+    --no-auth-warning | --no-verify-hostname | --tls) shift ;;
     --cacert | --cert | --key) shift 2 ;;
     *) break ;;
   esac

@@ -9,11 +9,11 @@ import {
   getTlsFiles,
   type TlsSettings,
 } from "../../config/settings/security-settings.ts";
+import { formatHostPort } from "../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { PreflightBlocker } from "../upgrade/preflight/preflight-report.ts";
 import type { TlsPreflight, TlsServerCheck } from "../upgrade/preflight/tls-report.ts";
-import { formatHostPort } from "./adoption-preconditions.ts";
 
 /** The certificate that an old server presented in a handshake. */
 export interface PresentedCertificate {
