@@ -12,7 +12,7 @@ export const MAX_NAMED_KEYS = 20;
 
 const BATCH_SIZE = 1_000;
 const BATCH_TIMEOUT_MS = 60_000;
-/** A longer key or field name is not checked. */
+/** A longer key or field name cannot be checked. */
 const MAX_NAME_BYTES = 4_096;
 
 /** A replica keeps an expired field: `HLEN` counts it, but no command reads it. A field that was deleted later is gone from both. */
@@ -75,9 +75,10 @@ export async function findDroppedPersists(
       [["SELECT", db.slice(2)], ...checks, ["SELECT", 0]],
       BATCH_TIMEOUT_MS,
     );
-    // An error counts as a loss.
-    for (const [index, [key]] of persists.entries())
-      if (replies[index] !== 0) keys.push(`${JSON.stringify(String(key))} in ${db}`);
+    // An error counts as a loss, and so does a name that was cut off.
+    for (const [index, persist] of persists.entries())
+      if (replies[index] !== 0 || persist.some(({ length }) => length >= MAX_NAME_BYTES))
+        keys.push(`${JSON.stringify(String(persist[0]))} in ${db}`);
   }
   return keys;
 }

@@ -27,6 +27,7 @@ import { isSafetyCopyId } from "../safety-copies/copy-catalog.ts";
 import { adviseOnDataDirectory } from "./data-directory-advice.ts";
 import { DamagedCopyError, fetchSafetyCopy } from "./fetch-copy.ts";
 import { isStoreOutage, tryIncludeHiddenBackups, type BackupStore } from "../backup/store/backup-store.ts";
+import { listDroppedFieldWarnings } from "../backup/verification/dropped-fields.ts";
 import { fetchRdb } from "../backup/verification/fetch-rdb.ts";
 import { DataLoadRejectedError, withScratchServer } from "../backup/verification/scratch-server.ts";
 import {
@@ -57,11 +58,11 @@ export async function fetchRestoreRdb(request: RestoreSourceRequest): Promise<Fe
   if (REPLACED_VALUES_ID_PATTERN.test(request.source)) {
     const { source } = request;
     const path = await fetchReplacedValues(request.sourceCtx ?? request.ctx, source, request);
-    return { source, storeLocation: null, rdb: await convertToRdb(request, path), manifest: null };
+    return { source, storeLocation: null, ...(await convertToRdb(request, path)), manifest: null };
   }
   if (!isRestorePath(request.source)) return fetchFromBackup(request);
   const path = resolve(request.cwd, request.source);
-  return { source: path, storeLocation: null, rdb: await convertToRdb(request, path), manifest: null };
+  return { source: path, storeLocation: null, ...(await convertToRdb(request, path)), manifest: null };
 }
 
 /**
@@ -87,7 +88,7 @@ async function fetchFromSafetyCopy(request: RestoreSourceRequest): Promise<Fetch
   const { source, action, dir } = request;
   const { path, ...findings } = await fetchSafetyCopy(request);
   const rdb = join(dir, "dump.rdb");
-  if (path !== rdb) await convertAofToRdb(request, path, rdb);
+  if (path !== rdb) findings.warnings.push(...(await convertAofToRdb(request, path, rdb)));
   else
     await assertRdbHeader(action, rdb).catch(() => {
       throw new DamagedCopyError(action, ["its data file is not an RDB file"], false);
@@ -131,7 +132,7 @@ async function fetchFromArchive(request: RestoreSourceRequest, time: number): Pr
   return {
     source: request.source,
     storeLocation: store.location,
-    rdb: await convertToRdb(request, path),
+    ...(await convertToRdb(request, path)),
     manifest: null,
     ...(covering[0] && { archivedBy: covering[0] }),
     // A replacement cluster has archived its empty data set since it started.
@@ -195,8 +196,11 @@ async function rebuildFromFirstUsableChain(
   throw firstError;
 }
 
-/** Converts an RDB file or an AOF directory, which may come from any Redis server, to an RDB file and returns its path. */
-async function convertToRdb(request: RestoreSourceRequest, path: string): Promise<string> {
+/** Converts an RDB file or an AOF directory, which may come from any Redis server, to an RDB file. */
+async function convertToRdb(
+  request: RestoreSourceRequest,
+  path: string,
+): Promise<Pick<FetchedRdb, "rdb" | "warnings">> {
   const { ctx, action, dir } = request;
   const stats = await stat(path).catch((cause: unknown) => {
     throw new VedetteError(`${action}: reading ${path}${formatLocalHostSuffix(ctx.topology)}`, {
@@ -204,10 +208,11 @@ async function convertToRdb(request: RestoreSourceRequest, path: string): Promis
     });
   });
   const rdb = join(dir, "dump.rdb");
-  if (stats.isDirectory()) await convertAofToRdb(request, path, rdb);
+  let warnings: string[] = [];
+  if (stats.isDirectory()) warnings = await convertAofToRdb(request, path, rdb);
   else await unpackRdbFile(request, path, rdb);
   await assertRdbHeader(action, rdb);
-  return rdb;
+  return { rdb, ...(warnings.length > 0 && { warnings }) };
 }
 
 /**
@@ -236,12 +241,12 @@ async function unpackRdbFile(
   }
 }
 
-/** Loads an AOF directory on a scratch server and saves the data as an RDB. */
+/** Loads an AOF directory on a scratch server and saves the data as an RDB. Returns warnings about what the data lacks. */
 async function convertAofToRdb(
   { ctx, action, signal, dir, force }: RestoreSourceRequest,
   path: string,
   rdb: string,
-): Promise<void> {
+): Promise<string[]> {
   const manifest = (await readdir(path)).find((each) => each.endsWith(".manifest"));
   if (manifest === undefined)
     throw new VedetteError(`${action}: ${path} does not contain an AOF manifest`, {
@@ -271,7 +276,7 @@ async function convertAofToRdb(
       ...selectAofCommandRenames(nodes[0].directives, LOADER_COMMANDS),
     ],
   };
-  await withScratchServer(ctx, scratchOptions, async (redis) => {
+  return withScratchServer(ctx, scratchOptions, async (redis) => {
     // Redis skips a command that fails, such as one with an option of a newer version.
     const { rejectedCommands } = getStatsInfo(await queryInfo(redis, "stats"));
     if (rejectedCommands && !force)
@@ -280,5 +285,6 @@ async function convertAofToRdb(
         { next: "restore it with the server version that wrote it, or add --force to restore the rest" },
       );
     await redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE");
+    return listDroppedFieldWarnings(redis, join(dir, name), scratchOptions.appendOnly.file);
   });
 }

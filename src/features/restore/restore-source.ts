@@ -20,7 +20,7 @@ export interface FetchedRdb {
   warningIfEmpty?: string;
   /** For a safety copy, the damage that `force` has overridden. */
   damage?: string[];
-  /** For a safety copy, what its data lacks or may lack. The caller must show these. */
+  /** What the data lacks or may lack. The caller must show these. */
   warnings?: string[];
 }
 

@@ -107,7 +107,7 @@ export class ReplayPlanner {
   plan(writes: readonly ArchivedWrite[], sink: ReplaySink): void {
     for (const write of writes) this.assertReplayable(write);
     if ((writes[0]?.time ?? 0) < this.from && !this.isTracking) {
-      for (const write of writes) sink.run(write, false);
+      for (const write of writes) runWrite(write, false, sink);
       return;
     }
     const selections = this.filters.flatMap((filter) => this.select(filter, writes) ?? []);
@@ -115,7 +115,7 @@ export class ReplayPlanner {
     const isLinked = selections.length === 0 && this.planLink(writes, "later", sink);
     for (const write of writes)
       if (isFlush(write)) this.planFlush(write, selections, sink);
-      else sink.run(write, this.planWrite(write, selections, isLinked, sink));
+      else runWrite(write, this.planWrite(write, selections, isLinked, sink), sink);
     if (selections.length > 0)
       this.planLink(writes, writes.every(isBlindWrite) ? "selected" : "coupled", sink);
   }
@@ -298,6 +298,12 @@ export class ReplayPlanner {
       (this.flushedDatabases.has(key.db) && matchesKey(this.options.filter, key))
     );
   }
+}
+
+function runWrite(write: ArchivedWrite, isTracked: boolean, sink: ReplaySink): void {
+  sink.run(write, isTracked);
+  if (write.name === "hpersist")
+    sink.call(toCall("persisted", write, [write.db, ...write.command.argv.slice(1)]));
 }
 
 function toCall(

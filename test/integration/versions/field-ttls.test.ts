@@ -4,9 +4,11 @@ import { runVedetteAsync } from "../../support/cli.ts";
 import { REDIS_8 } from "../../support/current-servers.ts";
 import { ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { connectMaster, runAt, SourceSite } from "../../support/two-sites.ts";
+import { listReasons } from "../../support/undo-cluster.ts";
+import { runInOwnSeconds } from "../../support/undo-period.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
-it("names the hash that a late HPERSIST damages on Redis 8.8, in a restore and in a promotion", async () => {
+it("names the hash that a late HPERSIST damages on Redis 8.8, in a restore, an undo and a promotion", async () => {
   const options = { replicas: 1, yaml: ONE_SENTINEL_YAML + REDIS_8.yaml };
   const site = await SourceSite.start(options);
   const source = site.cluster;
@@ -23,6 +25,7 @@ it("names the hash that a late HPERSIST damages on Redis 8.8, in a restore and i
     ["HPEXPIRE", "deleted", 3_600_000, ...fields("kept")],
     ["HPERSIST", "deleted", ...fields("kept")],
     ["HDEL", "deleted", "kept"],
+    ["COPY", "late", "copy"],
     ["EXEC"],
     ["SET", "timer", 1, "PX", 2_000],
   ]);
@@ -41,6 +44,22 @@ it("names the hash that a late HPERSIST damages on Redis 8.8, in a restore and i
     "PING",
   );
   expect(restored).toMatchObject({ code: 0, err: expect.stringMatching(named) });
+  const plan = await runAt(source, "restore", "--to-time", "latest", "--keys", "*", "--dry-run", "--json");
+  expect(JSON.parse(plan).warnings).toEqual([expect.stringContaining('"late" in db2')]);
+
+  const period = await runInOwnSeconds(redis, () => redis.call("DEL", "copy", "deleted"));
+  const undone = await runVedetteAsync(
+    source.dir,
+    "restore",
+    "--undo",
+    period,
+    "--keys",
+    "*",
+    "--yes",
+    "--json",
+  );
+  expect(listReasons(JSON.parse(undone.out)), undone.err).toEqual({ copy: "unknown" });
+  expect(await redis.call("HGET", "deleted", "other")).toBe("1");
 
   const standby = await site.startStandby(options);
   await runAt(source, "down");

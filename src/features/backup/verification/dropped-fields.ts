@@ -1,7 +1,6 @@
 import { createReadStream } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Reporter } from "../../../base/reporter.ts";
 import { parseAofManifest } from "../../../redis/aof-format.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import {
@@ -15,22 +14,21 @@ import {
 import { getServerInfo } from "../../../redis/info.ts";
 
 /**
- * Names the hashes whose fields a temporary server has lost while it loaded an AOF.
+ * Returns a warning that names the hashes whose fields a temporary server has lost while it loaded an AOF.
  *
  * @param name the name of the manifest in `dir`, without its extension
  */
-export async function warnOfDroppedFields(
+export async function listDroppedFieldWarnings(
   scratch: RedisConnection,
   dir: string,
   name: string,
-  report: Reporter,
-): Promise<void> {
-  if (!dropsLatePersists(getServerInfo(await queryInfo(scratch, "server")))) return;
-  if ((await listDatabasesWithFieldTtls(scratch)).length === 0) return;
+): Promise<string[]> {
+  if (!dropsLatePersists(getServerInfo(await queryInfo(scratch, "server")))) return [];
+  if ((await listDatabasesWithFieldTtls(scratch)).length === 0) return [];
   let keys: string[] = [];
   for (const file of parseAofManifest(await readFile(join(dir, `${name}.manifest`), "utf8"))?.increments ??
     [])
     for await (const persists of readPersists(createReadStream(join(dir, file))))
       keys = addDroppedPersists(keys, await findDroppedPersists(scratch, persists));
-  if (keys.length > 0) report(`warning: ${describeDroppedPersists(keys)}`, { level: "warn" });
+  return keys.length === 0 ? [] : [describeDroppedPersists(keys)];
 }

@@ -22,7 +22,6 @@ import { findExitError } from "../../../runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import type { Workspace } from "../../../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
-import { warnOfDroppedFields } from "./dropped-fields.ts";
 import { hideUnsafeCommands, SCRATCH_COMMAND_NAMES } from "./hidden-commands.ts";
 import { selectSharedDataLoadingSettings } from "./load-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
@@ -147,8 +146,6 @@ export async function withScratchServer<T>(
       hidesCommands ? SCRATCH_COMMAND_NAMES : {},
     );
     try {
-      if (appendOnly?.dir != null)
-        await warnOfDroppedFields(redis, join(dir, appendOnly.dir), appendOnly.file, ctx.report);
       const { usesImages } = RUNTIME_TRAITS[ctx.topology.runtime];
       const result = await work(redis, usesImages ? join(dir, SOCKET) : socket);
       if (options.savesRdb === true) await workspace?.download(dir, basename(rdb));

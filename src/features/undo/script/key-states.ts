@@ -10,6 +10,8 @@ local MISSING = -2
 local keys, ids = {}, {}
 -- The keys whose types have been checked. A fifth field would double the memory of a key's table.
 local checked = {}
+-- True once the server has ignored an HPERSIST (see dropped-persists.ts). Any expired field may then be one that was kept.
+local hasDroppedPersist = false
 -- The second and the name of the write that is being replayed, and the database of the function's connection.
 local now, commandName, selected
 
@@ -128,6 +130,10 @@ local function giveUp(key, reason)
   if tolerate(key, reason) then setState(key, 'replaced') end
 end
 
+local function hidesField(db, name)
+  return call(db, 'TYPE', name).ok == 'hash' and call(db, 'HLEN', name) ~= #call(db, 'HKEYS', name)
+end
+
 -- Starts the undone value of a key as a copy of the archive's value, unless it has one. A flushed key can be moved.
 local function fork(db, name, isFlushed)
   local key = findKey(db, name)
@@ -146,6 +152,7 @@ local function fork(db, name, isFlushed)
   local reply = isFlushed and redis.pcall('MOVE', name, target) or redis.pcall('COPY', name, name, 'DB', target)
   -- Some types of modules have no COPY.
   if type(reply) == 'table' then undone(key, 'RESTORE', math.max(0, key.expiry), actual(key, 'DUMP'), 'ABSTTL') end
+  if hasDroppedPersist and hidesField(target, name) then tolerate(key, 'unknown') end
   return key
 end
 

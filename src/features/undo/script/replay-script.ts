@@ -81,6 +81,15 @@ function operations.skip(args)
   for db, name in eachKey(args, 6, 2) do skip(db, name, args) end
 end
 
+-- Arguments: a database, and those of an HPERSIST that has just run.
+function operations.persisted(args)
+  local db, name = tonumber(args[4]), args[5]
+  if hasDroppedPersist or call(db, 'TYPE', name).ok ~= 'hash' then return end
+  for i = 8, #args do
+    if call(db, 'HEXISTS', name, args[i]) == 0 then hasDroppedPersist = hidesField(db, name) return end
+  end
+end
+
 -- Handles an undone value that has expired before a later write, or may have.
 local function checkExpiry(key)
   if key.expiry < 0 or not hasExpired(key, now + 1000) and undone(key, 'EXISTS') == 1 then return end
