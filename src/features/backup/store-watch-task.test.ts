@@ -150,3 +150,13 @@ it("writes no heartbeat while the master is fenced, as between the last archive 
   await check();
   expect(existsSync(heartbeat)).toBe(true);
 });
+
+it("reports a missing backup while the master is fenced", async () => {
+  const { dir, backUp, check } = setUp();
+  await backUp("dump-20260101-000000");
+  await check();
+  for (const name of readdirSync(dir)) rmSync(join(dir, name));
+  const nodes = buildDefaultCluster().snapshot.nodes.map((node) => ({ ...node, fenced: true }));
+  await check({ nodes });
+  expect(await check({ nodes })).not.toEqual([]);
+});

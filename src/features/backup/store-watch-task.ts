@@ -47,12 +47,9 @@ export class BackupStoreWatcher implements SupervisorTask {
     const isArchiving = archive?.restorableUntil != null;
     const isUsed =
       isArchiving || backupInventory?.location === location || keyBaseline?.location === location;
-    const masters = snapshot.nodes.filter(({ role }) => role === "master");
-    const isFenced = masters.length > 0 && masters.every(({ fenced }) => fenced);
-    // The heartbeat of a replaced or stopping cluster would pass for that of a writable one.
+    // The heartbeat of a replaced cluster would pass for that of a writable one.
     if (
       !isUsed ||
-      isFenced ||
       getReplacement(snapshot) !== null ||
       !hasElapsed(this.checkedAt, HEARTBEAT_INTERVAL_MS, observedAt)
     )
@@ -66,6 +63,9 @@ export class BackupStoreWatcher implements SupervisorTask {
     // An unreachable or outdated host may have the only copy of a backup, or the record of its deletion.
     const isComplete = !unreachableHosts?.size && !outdatedHosts?.size;
     const hasBackups = await this.checkInventory(this.store, origin.id, isComplete);
+    // So would that of a stopping cluster.
+    const masters = snapshot.nodes.filter(({ role }) => role === "master");
+    if (masters.length > 0 && masters.every(({ fenced }) => fenced)) return;
     // A heartbeat below the mount point of a missing disk would pass for the store.
     if (!hasBackups && (!isArchiving || (await isStoreMissing(this.ctx, this.store)))) return;
     await claimStore(this.ctx, this.store, snapshot, "writing the heartbeat");
