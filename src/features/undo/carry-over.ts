@@ -129,7 +129,11 @@ const RULES = toRuleMap([
   ["copy", (write, args) => planCopy(write, hasOption(args, 2, "replace") ? "replace" : "create")],
   ["pfmerge", (write) => planCopy(write, "replace", getWriteKeys(write).written)],
   ["rename", (write, args) => planCopy(write, "replace", toKeys(write, args.slice(0, 1)))],
-  ["move renamenx", (write, args) => planCopy(write, "create", toKeys(write, args.slice(0, 1)))],
+  [
+    "move renamenx",
+    (write, args) =>
+      planCopy(write, hasOption(args, 2, "replace") ? "replace" : "create", toKeys(write, args.slice(0, 1))),
+  ],
 ]);
 
 function toRuleMap(rules: readonly [names: string, rule: Rule][]): ReadonlyMap<string, Rule> {

@@ -45,6 +45,7 @@ const FIXTURES: { setup: string; damage: string; cases: Record<string, string[]>
         "PSETEX K 900000 1;PERSIST K",
         "RENAME O K",
         "COPY O K REPLACE",
+        "SELECT 5;SET K 1;MOVE K HOME REPLACE",
         "BITOP NOT K O",
         "RESTORE K 0 PAYLOAD REPLACE",
       ],
@@ -84,6 +85,10 @@ const FIXTURES: { setup: string; damage: string; cases: Record<string, string[]>
         "ARSET K 0 a b;ARDELRANGE K 0 0",
         "ARINSERT K a;ARSEEK K 5",
         "RESTORE-ASKING K 0 PAYLOAD",
+
+        "PHSET K p FIELDS 1 f v",
+        "PHMSET K p FIELDS 2 f v g v;PHDEL K p f",
+        "PHMSET K p FIELDS 1 f v q FIELDS 1 f v;PHPATHDEL K p",
 
         "VADD K VALUES 1 1 a",
         "VADD K VALUES 1 1 a;VSETATTR K a {}",
@@ -128,6 +133,12 @@ const FIXTURES: { setup: string; damage: string; cases: Record<string, string[]>
       ],
     },
   },
+  {
+    setup: "HIMPORT PREPARE t a b;HIMPORT SET K t 1 2",
+    damage: "DEL K",
+    cases: { exact: ["HINCRBY K a 5"] },
+  },
+  { setup: "PHSET K p FIELDS 1 f v", damage: "DEL K", cases: { exact: ["EXISTS K"] } },
   {
     setup: "RPUSH K a b c a d",
     damage: "LPOP K",
@@ -291,7 +302,7 @@ it("gives a key the model's value after each write command of the server, or lis
   await send("SET payload 7");
   const [payload] = await master.callPipelinedBinary([["DUMP", "payload"]], 10_000);
   const runLines = async (lines: string, key: string, db: number) => {
-    const words = { K: key, O: `other:${key}`, PAYLOAD: payload };
+    const words = { K: key, O: `other:${key}`, PAYLOAD: payload, HOME: db };
     const commands = lines
       .split(";")
       .map((line) => toCommand(line).map((word) => words[word as "K"] ?? word));

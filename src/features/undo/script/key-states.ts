@@ -47,9 +47,10 @@ local TYPES = {
     [34] = 'copyable', [35] = 'copyable'},
   zset = {size = 'ZCARD', read = {'ZRANGE', 0, -1, 'WITHSCORES'}, isPaired = true, [5] = 'plain', [17] = 'plain'},
   hash = {size = 'HLEN', read = {'HGETALL'}, isPaired = true,
-    [4] = 'plain', [16] = 'plain', [22] = 'copyable', [24] = 'copyable', [25] = 'copyable'},
+    [4] = 'plain', [16] = 'plain', [22] = 'copyable', [24] = 'copyable', [25] = 'copyable', [29] = 'plain', [31] = 'plain'},
   stream = {size = 'XLEN', read = {'XRANGE', '-', '+'}, [19] = 'plain', [21] = 'plain', [26] = 'plain', [27] = 'plain'},
   array = {[28] = 'copyable'},
+  pathhash = {[23] = 'copyable'},
   vectorset = {[7] = 'copyable'},
 }
 
