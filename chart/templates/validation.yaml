@@ -95,7 +95,7 @@ template renders no objects. The init containers check the remaining rules of `v
 
 {{- /* The pods would refuse these directives too, but only after the password is stored in a ConfigMap that Helm keeps. */}}
 {{- $config := toRawJson .Values.config }}
-{{- range regexFindAll `(?i)"(requirepass|masterauth|primaryauth|auth-pass|sentinel-pass|tls-(client-)?key-file-pass)":` $config -1 | uniq }}
+{{- range regexFindAll `(?i)"(requirepass|masterauth|primaryauth|auth-pass|sentinel-pass|tls-(client-|alt-)?key-file-pass)":` $config -1 | uniq }}
 {{- $errors = append $errors (printf "config: the directive %s would store a password in a ConfigMap. Remove it. To choose the passwords, set auth.existingSecret" (trimAll `":` .)) }}
 {{- end }}
 {{- if regexMatch `(?i)"user":\[?("[^"]*",)*"[^"]* >` $config }}

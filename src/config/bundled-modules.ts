@@ -72,7 +72,7 @@ export function listLoadedModules(directives: readonly ConfLine[]): BundledModul
 
 /** Returns true for a setting of a module, such as `search.timeout` or Redis 8's `ts-retention-policy`. */
 export function isModuleSetting({ name }: ConfLine): boolean {
-  return /\.|^(?:bf|cf|search|ts)-/.test(name);
+  return /\.|^(?:bf|cf|json|search|ts)-/.test(name);
 }
 
 /**

@@ -480,8 +480,13 @@ describe("Helm chart", () => {
     [{ config: { durabilty: "fenced" } }, /config.*durabilty/],
     [{ config: { redis: { config: { primaryauth: "x" } } } }, /directive primaryauth would store/],
     [
-      { config: { redis: { config: { requirepass: "x" } }, sentinel: { config: { "auth-pass": "x" } } } },
-      /directive requirepass would store[^]*directive auth-pass would store/,
+      {
+        config: {
+          redis: { config: { requirepass: "x", "tls-alt-key-file-pass": "x" } },
+          sentinel: { config: { "auth-pass": "x" } },
+        },
+      },
+      /directive requirepass would store[^]*tls-alt-key-file-pass would store[^]*directive auth-pass would store/,
     ],
     [
       { config: { redis: { config: { user: ["a on nopass", "b on ~b:* >x"] } } } },

@@ -12,6 +12,11 @@ import { hasOwnPassword } from "../settings/security-settings.ts";
 export const checkManagedTlsDirectives: ValidationRule = (topology, { oncePerKey }) => {
   if (topology.security.tls === null) return;
   for (const { name, key } of listConfiguredDirectives(topology)) {
+    // Redis 8.10 would refuse every replication link.
+    if (name === "tls-expected-peer-name" && topology.security.tls.providedFiles === null)
+      oncePerKey.error(key, "requires your own certificate, which has that name", {
+        hint: advise`remove it, or set ${setting("security.certificates")}`,
+      });
     if (!MANAGED_TLS_DIRECTIVES.has(name)) continue;
     oncePerKey.error(key, "is managed by security.tls", {
       hint: advise`remove it, or set ${setting("security.tls", "off")} and configure TLS yourself`,

@@ -47,6 +47,11 @@ const INVALID_CONFIGS = [
     "is managed by security.tls",
   ],
   [
+    "a peer name that generated certificates lack",
+    "security: { tls: on }\nredis: { config: { tls-expected-peer-name: redis.example.com } }",
+    "requires your own certificate",
+  ],
+  [
     "a user directive for a managed user",
     "security: { auth: acl }\nredis: { config: { user: backup on } }",
     "conflicts with the ACL users that Vedette manages",

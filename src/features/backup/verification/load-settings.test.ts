@@ -14,7 +14,9 @@ const CONF = `port 6379
 loadmodule /opt/redisearch.so MAXSEARCHRESULTS 100
 loadmodule /opt/bloom.so
 search.timeout 500
+json-auto-create-deep-paths yes
 databases 32
+hash-rdb-load-min-template-entries 4
 hash-max-ziplist-entries 4096
 zset-max-listpack-value 128
 sanitize-dump-payload yes

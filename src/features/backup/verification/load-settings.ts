@@ -20,7 +20,7 @@ const LOAD_SETTING_NAMES = new Set([
  * Matches the size limits of compact encodings, such as `hash-max-listpack-entries`, and legacy names such as
  * `zset-max-ziplist-value`.
  */
-const ENCODING_SETTING_PATTERN = /^(?:hash|list|set|zset)-max-|^stream-node-max-/;
+const ENCODING_SETTING_PATTERN = /^(?:hash|list|set|zset)-max-|^stream-node-max-|^hash-.*template-/;
 
 /** The Redis default for the `databases` setting. */
 const DEFAULT_DATABASE_COUNT = 16;

@@ -5,7 +5,7 @@ import { BinaryFailedError } from "../../../engine/run-binary.ts";
 import { runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { decodeRdbString, findModuleKey, MAX_KEY_BYTES } from "../../../redis/rdb-keys.ts";
 
-/** The RDB types of Redis 7.4 to 8.8 that Valkey rejects. Valkey uses the numbers from 22 for types of its own. */
+/** The RDB types of Redis 7.4 to 8.12 that Valkey rejects. Valkey uses the numbers from 22 for types of its own. */
 const FOREIGN_TYPE_NAMES: Record<number, string> = {
   22: "a hash with field TTLs",
   23: "a hash with field TTLs",
@@ -14,6 +14,11 @@ const FOREIGN_TYPE_NAMES: Record<number, string> = {
   26: "a stream",
   27: "a stream",
   28: "an array",
+  30: "a hash with a template",
+  32: "a hash with a template",
+  33: "a roaring bitmap",
+  34: "a set with member TTLs",
+  35: "a set with member TTLs",
 };
 
 /** An RDB entry whose first byte is higher than this is metadata (an opcode), and has no key name. */
