@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { delimiter, isAbsolute, join, resolve } from "node:path";
 
-/** A recent Redis or Valkey release that scripts/bootstrap.sh installs from conda-forge. */
+/** A recent Redis or Valkey release that scripts/bootstrap.sh installs from conda-forge, unless a variable names another. */
 export interface CurrentServer {
   name: string;
   /** The directory that contains the server's binaries. */
@@ -14,8 +14,11 @@ function describeServer(name: string, binDir: string): CurrentServer {
   return { name, binDir, yaml: `binaries: ${JSON.stringify(binDir)}\n` };
 }
 
-export const REDIS_8 = describeServer("Redis 8.8", resolve("node_modules/.cache/redis-server/bin"));
-export const VALKEY_9 = describeServer("Valkey 9.1", resolve("node_modules/.cache/valkey-server/bin"));
+const findBinDir = (variable: string, name: string) =>
+  process.env[variable] || resolve(`node_modules/.cache/${name}/bin`);
+
+export const REDIS_8 = describeServer("Redis 8", findBinDir("TEST_REDIS_8", "redis-server"));
+export const VALKEY_9 = describeServer("Valkey 9", findBinDir("TEST_VALKEY_9", "valkey-server"));
 export const CURRENT_SERVERS = [REDIS_8, VALKEY_9];
 
 /**

@@ -9,6 +9,7 @@ import { loadBackupOwnerIdentity } from "../../src/features/backup/catalog/backu
 import { openBackupStore } from "../../src/features/backup/store/open-store.ts";
 import { STANDBY_PROGRESS_RECORD } from "../../src/state/standby-records.ts";
 import { removeTree } from "../../src/state/state-files.ts";
+import type { ClusterAccess } from "../workload/cluster-access.ts";
 import { runVedetteAsync } from "./cli.ts";
 import { LiveCluster } from "./live-cluster.ts";
 import { waitFor } from "./wait-timeout.ts";
@@ -18,6 +19,18 @@ export async function runAt({ dir }: LiveCluster, ...args: string[]): Promise<st
   const { code, out, err } = await runVedetteAsync(dir, ...args);
   expect(code, `vedette ${args.join(" ")}\n${err}\n${out}`).toBe(0);
   return out;
+}
+
+/** Returns what the workload needs to reach a site. */
+export function toAccess({ topology, ctx }: LiveCluster): ClusterAccess {
+  const [dataNodes, sentinels] = [topology.redis.nodes, topology.sentinel.nodes];
+  return {
+    name: topology.name,
+    dataNodes,
+    sentinels,
+    confirmingReplicas: 1,
+    getCredentials: () => ctx.access,
+  };
 }
 
 export function editConfig({ dir }: LiveCluster, edit: (yaml: string) => string): void {
@@ -31,6 +44,8 @@ interface SiteOptions {
   config?: string;
   yaml?: string;
   replicas?: number;
+  /** Writes the files that the configuration refers to. */
+  prepare?: (dir: string) => void;
 }
 
 /** A source that archives every second, and its store. Both are deleted after the test. */
@@ -70,11 +85,15 @@ export class SourceSite {
   }
 }
 
-async function createSite(store: string, { backup = "", config = "", yaml = "", replicas = 2 }: SiteOptions) {
+async function createSite(store: string, options: SiteOptions) {
+  const { backup = "", config = "", yaml = "", replicas = 2, prepare } = options;
   const cluster = await LiveCluster.create(
     `backup: { dir: ${store}, pointInTime: true, archiveInterval: 1s${backup} }
 redis: { port: BASE, replicas: ${replicas}, config: { enable-debug-command: local${config} } }
 ${yaml}`,
+    undefined,
+    "local",
+    prepare,
   );
   onTestFinished(() => cluster.destroy());
   return cluster;

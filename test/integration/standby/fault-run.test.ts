@@ -7,10 +7,17 @@ import { STANDBY_PROGRESS_RECORD } from "../../../src/state/standby-records.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 import { createSeededRandom, shuffle } from "../../support/seeded-random.ts";
-import { callMaster, runAt, SourceSite, waitForProgress, waitForSameData } from "../../support/two-sites.ts";
+import {
+  callMaster,
+  runAt,
+  SourceSite,
+  toAccess,
+  waitForProgress,
+  waitForSameData,
+} from "../../support/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { getReceipt } from "../../workload/actions.ts";
-import { requireMaster, withServer, type ClusterAccess } from "../../workload/cluster-access.ts";
+import { requireMaster, withServer } from "../../workload/cluster-access.ts";
 import { isAcknowledged, listWrongKeys, type Write } from "../../workload/data-model.ts";
 import { readData } from "../../workload/read-data.ts";
 import { RecordingClients } from "../../workload/recording-clients.ts";
@@ -33,17 +40,6 @@ redis.call('SET', 'script:short', n, 'PX', 50)
 redis.call('APPEND', 'script:short', '!')
 redis.call('PERSIST', 'script:short')
 return n`;
-
-function toAccess({ topology, ctx }: LiveCluster): ClusterAccess {
-  const [dataNodes, sentinels] = [topology.redis.nodes, topology.sentinel.nodes];
-  return {
-    name: topology.name,
-    dataNodes,
-    sentinels,
-    confirmingReplicas: 1,
-    getCredentials: () => ctx.access,
-  };
-}
 
 /** Repeats `step` in the background. Returns a function that stops it. */
 function repeatUntilStopped(intervalMs: number, step: () => Promise<void>): () => Promise<void> {
