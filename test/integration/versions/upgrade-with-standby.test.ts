@@ -18,13 +18,18 @@ it.for(CURRENT_SERVERS)(
   "upgrades a standby and its source to $name under the workload, with a certificate that names no address",
   { timeout: 600_000 },
   async (server) => {
-    const chain = await issueCertificateChain({ ...CERT_MANAGER_DEFAULTS, hosts: ["redis.example.com"] });
+    const chain = await issueCertificateChain(CERT_MANAGER_DEFAULTS);
     const options = {
       yaml: SUPPLIED_CERTIFICATE_YAML,
       prepare: (dir: string) => writeCertificateFiles(dir, chain),
     };
     const site = await SourceSite.start(options);
     const [source, standby] = [site.cluster, await site.startStandby(options)];
+    // As on Kubernetes. A new local cluster would refuse such a certificate.
+    const renewed = await chain.renew({ ...CERT_MANAGER_DEFAULTS, hosts: ["redis.example.com"] });
+    await runAt(source, "down");
+    writeCertificateFiles(source.dir, renewed);
+    await runAt(source, "up");
     const [from, to] = [toAccess(source), toAccess(standby)];
     const clients = new RecordingClients(from, { fillBytes: 2 ** 20, bytesPerSecond: 64 * 1024, clients: 8 });
     onTestFinished(() => clients.stop());
@@ -33,6 +38,7 @@ it.for(CURRENT_SERVERS)(
     clients.start();
 
     await runAt(standby, "down");
+    writeCertificateFiles(standby.dir, renewed);
     editConfig(standby, (yaml) => yaml + server.yaml);
     await runAt(standby, "up");
     const upgraded = JSON.parse(await runAt(source, "upgrade", "--target", server.binDir, "--yes", "--json"));
