@@ -30,6 +30,7 @@ import { benchMonitoring } from "./monitoring.ts";
 import { benchRestore } from "./restore.ts";
 import { benchRollingOperations } from "./rolling.ts";
 import { benchReconnectStorm } from "./reconnect-storm.ts";
+import { benchServers } from "./servers.ts";
 import { benchScale } from "./scale.ts";
 import { renderScaleChart, type SavedResults } from "./scale-chart.ts";
 import { getInstalledServer } from "./unmanaged-cluster.ts";
@@ -63,6 +64,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   switchover: benchSwitchover,
   rolling: benchRollingOperations,
   failover: benchFailover,
+  servers: benchServers,
   clients: benchClients,
   "client-guides": benchClientGuides,
   frameworks: benchFrameworks,
@@ -95,10 +97,10 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
 };
 /**
  * The benchmarks that run when none is named. Excludes `kubernetes` and `hosts*`, which would create clusters on
- * other machines, `scale`, which needs about 18 GB of memory, and `archive`, which needs MinIO.
+ * other machines, `scale`, which needs about 18 GB of memory, and `archive` and `servers`, which need other programs.
  */
 const DEFAULT_BENCHMARKS = Object.keys(BENCHMARKS).filter(
-  (name) => !["scale", "archive", "kubernetes"].includes(name) && !name.startsWith("hosts"),
+  (name) => !["scale", "archive", "servers", "kubernetes"].includes(name) && !name.startsWith("hosts"),
 );
 const DEFAULT_RUNS = 5;
 const QUICK_RUNS = 2;

@@ -11,7 +11,7 @@ import { waitFor } from "../test/support/wait-timeout.ts";
 import type { BenchContext, CleanupStack } from "./cleanup-stack.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import { createMeasurement, type Measurement, type MeasurementUnit } from "./measurement.ts";
-import { PRODUCTION_YAML } from "./production-settings.ts";
+import { createProductionYaml, PRODUCTION_YAML } from "./production-settings.ts";
 import { measureTimeUntil } from "./unmanaged-cluster.ts";
 import { WriteLoad } from "./write-load.ts";
 
@@ -29,6 +29,7 @@ interface Variant {
   downAfter?: string;
   /** Uses the ECDSA certificates that Vedette generates, instead of an RSA one. */
   usesEcdsa?: boolean;
+  clientCount?: number;
 }
 
 /** The first one is the baseline. */
@@ -85,9 +86,10 @@ export async function benchReconnectStorm(bench: BenchContext): Promise<Measurem
   });
 }
 
-async function measureStorm(
+/** Kills the master of a new cluster once, while many clients are connected. */
+export async function measureStorm(
   cleanup: CleanupStack,
-  variant: Variant,
+  variant: Omit<Variant, "label">,
   yaml: string,
   log: BenchContext["log"],
 ): Promise<StormRun> {
@@ -96,7 +98,8 @@ async function measureStorm(
   const ctx = cluster.createContext();
   const { redis, sentinel } = cluster.topology;
   const burstMs = await measureBurstMs(ctx);
-  const clients = startClients(cleanup, cluster);
+  const { clientCount = CLIENT_COUNT } = variant;
+  const clients = startClients(cleanup, cluster, clientCount);
   const writer = new MasterWriter(ctx);
   cleanup.defer(async () => writer.moveTo(null));
   const follow = (port: number) => [clients, writer].forEach((each) => each.moveTo(port));
@@ -107,7 +110,7 @@ async function measureStorm(
     });
     cleanup.defer(async () => subscription.close());
   }
-  const areAllConnected = async () => clients.getOpenCount() === CLIENT_COUNT;
+  const areAllConnected = async () => clients.getOpenCount() === clientCount;
   await waitFor("the clients to connect", areAllConnected, { timeoutMs: 120_000 });
   log(`doctor: ${await findStormWarning(cluster)}`);
   const load = new WriteLoad("storm", (key, value) => writer.write(key, value));
@@ -156,13 +159,11 @@ function createRsaCertificate(dir: string): string {
     "-newkey rsa:4096 -keyout server.key -out server.crt -subj /CN=server -CA ca.crt -CAkey ca.key " +
       "-addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1,DNS:localhost",
   );
-  const certificates = {
+  return createProductionYaml({
     ca: join(dir, "ca.crt"),
     cert: join(dir, "server.crt"),
     key: join(dir, "server.key"),
-  };
-  const security = JSON.stringify({ auth: "acl", tls: "on", certificates });
-  return PRODUCTION_YAML.replace("security: on", `security: ${security}`);
+  });
 }
 
 async function measureBurstMs(ctx: Context): Promise<number> {
@@ -173,9 +174,9 @@ async function measureBurstMs(ctx: Context): Promise<number> {
   return Math.round(performance.now() - startedAt);
 }
 
-function startClients(cleanup: CleanupStack, { topology: { security } }: ManagedCluster) {
+function startClients(cleanup: CleanupStack, { topology: { security } }: ManagedCluster, count: number) {
   if (security.tls === null) throw new Error("the cluster has no TLS");
-  const args = [resolvePackageFile("bench/reconnecting-clients.mjs"), String(CLIENT_COUNT)];
+  const args = [resolvePackageFile("bench/reconnecting-clients.mjs"), String(count)];
   const child = spawn(process.execPath, [...args, getTlsFiles(security.tls, "client").ca], {
     stdio: ["pipe", "pipe", "inherit"],
   });

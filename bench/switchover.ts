@@ -17,7 +17,7 @@ const HEALTHY_TIMEOUT_MS = 120_000;
 /** Limits the SENTINEL FAILOVER runs: each takes about 30 s, and every one loses writes. */
 const MAX_BASELINE_RUNS = 5;
 
-interface SwitchoverRun {
+export interface SwitchoverRun {
   pausedMs: number;
   gapMs: number;
   /** The longest write gap during the warm-up, which the clients and the host cause on their own. */
@@ -116,35 +116,45 @@ async function measureRuns(
   const cluster = await ManagedCluster.create(bench.cleanup, {}, PRODUCTION_YAML);
   await cluster.timeCommand(...upArgs);
   const runs: SwitchoverRun[] = [];
-  for (let run = 0; run < count; run++) {
-    await waitUntilStable(cluster);
-    const load = new StickyLoad(cluster.topology, `${run}:`, cluster.createContext().access).start(
-      CLIENT_COUNT,
-    );
-    const stopLoad = bench.cleanup.defer(() => load.stop());
-    await load.waitForWrites();
-    const connectedAt = performance.now();
-    await load.waitForWrites();
-    const idleGapMs = load.getLongestGapMs(connectedAt);
-    const moving = moveMaster(cluster);
-    const startedAt = performance.now(); // after the spawn of a command, which blocks the clients
-    const pausedMs = await moving;
-    await load.waitForWrites();
-    await stopLoad();
-    const lost = await load.countLostWrites();
-    const gapMs = load.getLongestGapMs(startedAt);
-    runs.push({ pausedMs, gapMs, idleGapMs, acknowledged: load.acknowledged.length, lost });
-    bench.log(`${name} ${run + 1}: gap ${Math.round(gapMs)} ms, ${lost} of ${load.acknowledged.length} lost`);
-  }
+  while (runs.length < count) runs.push(await measureSwitchover(bench, cluster, name, moveMaster));
   await cluster.destroy();
   return runs;
+}
+
+/** Moves the master of a stable cluster once, while clients write. */
+export async function measureSwitchover(
+  bench: BenchContext,
+  cluster: ManagedCluster,
+  name: string,
+  moveMaster: (cluster: ManagedCluster) => Promise<number>,
+): Promise<SwitchoverRun> {
+  await waitUntilStable(cluster);
+  const load = new StickyLoad(
+    cluster.topology,
+    `${performance.now()}:`,
+    cluster.createContext().access,
+  ).start(CLIENT_COUNT);
+  const stopLoad = bench.cleanup.defer(() => load.stop());
+  await load.waitForWrites();
+  const connectedAt = performance.now();
+  await load.waitForWrites();
+  const idleGapMs = load.getLongestGapMs(connectedAt);
+  const moving = moveMaster(cluster);
+  const startedAt = performance.now(); // after the spawn of a command, which blocks the clients
+  const pausedMs = await moving;
+  await load.waitForWrites();
+  await stopLoad();
+  const lost = await load.countLostWrites();
+  const gapMs = load.getLongestGapMs(startedAt);
+  bench.log(`${name}: gap ${Math.round(gapMs)} ms, ${lost} of ${load.acknowledged.length} lost`);
+  return { pausedMs, gapMs, idleGapMs, acknowledged: load.acknowledged.length, lost };
 }
 
 /**
  * Waits until the cluster has been healthy for four Sentinel hello periods, so that the next switchover can
  * start.
  */
-async function waitUntilStable(cluster: ManagedCluster): Promise<void> {
+export async function waitUntilStable(cluster: ManagedCluster): Promise<void> {
   const { topology } = cluster;
   const stableMs = 4 * topology.sentinel.periods.publish;
   let healthySince = systemClock.monotonic();
@@ -159,7 +169,8 @@ async function waitUntilStable(cluster: ManagedCluster): Promise<void> {
   if (result === null) throw new Error(`the cluster in ${cluster.dir} did not become healthy`);
 }
 
-async function runSwitchover(cluster: ManagedCluster): Promise<number> {
+/** Runs `vedette switchover`, and returns how long it paused writes, in ms. */
+export async function runSwitchover(cluster: ManagedCluster): Promise<number> {
   const { pausedMs } = JSON.parse(await cluster.runCommand("switchover", "--yes", "--json")) as {
     pausedMs: number;
   };

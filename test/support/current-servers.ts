@@ -14,11 +14,16 @@ function describeServer(name: string, binDir: string): CurrentServer {
   return { name, binDir, yaml: `binaries: ${JSON.stringify(binDir)}\n` };
 }
 
-const findBinDir = (variable: string, name: string) =>
-  process.env[variable] || resolve(`node_modules/.cache/${name}/bin`);
+export const INSTALLED_SERVERS = [
+  describeServer("Redis 8", resolve("node_modules/.cache/redis-server/bin")),
+  describeServer("Valkey 9", resolve("node_modules/.cache/valkey-server/bin")),
+] as const;
 
-export const REDIS_8 = describeServer("Redis 8", findBinDir("TEST_REDIS_8", "redis-server"));
-export const VALKEY_9 = describeServer("Valkey 9", findBinDir("TEST_VALKEY_9", "valkey-server"));
+const replaceServer = ({ name, binDir }: CurrentServer, variable: string) =>
+  describeServer(name, process.env[variable] || binDir);
+
+export const REDIS_8 = replaceServer(INSTALLED_SERVERS[0], "TEST_REDIS_8");
+export const VALKEY_9 = replaceServer(INSTALLED_SERVERS[1], "TEST_VALKEY_9");
 export const CURRENT_SERVERS = [REDIS_8, VALKEY_9];
 
 /**
