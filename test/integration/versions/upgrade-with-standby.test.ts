@@ -41,8 +41,9 @@ it.for(CURRENT_SERVERS)(
     writeCertificateFiles(standby.dir, renewed);
     editConfig(standby, (yaml) => yaml + server.yaml);
     await runAt(standby, "up");
+    const before = (await source.observe()).nodes.map(({ version }) => version);
     const upgraded = JSON.parse(await runAt(source, "upgrade", "--target", server.binDir, "--yes", "--json"));
-    expect(upgraded.to.version).not.toBe(upgraded.from.version);
+    expect(before).not.toContain(upgraded.to.version);
     await waitForHealthSuccess(source.dir);
     await clients.waitForWrite();
     await clients.stop();
