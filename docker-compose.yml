@@ -6,7 +6,7 @@
 # Settings shared by all node containers. node-start.sh queries the Sentinels for the current master before it
 # starts Redis, so a node that was down during a failover rejoins as a replica, no matter how it is started.
 x-node: &node
-  image: redis:8.8.6
+  image: redis:8.12.2
   entrypoint:
     - sh
     - /vedette/node-start.sh
@@ -281,7 +281,7 @@ services:
       io.vedette.node: redis-sentinel-3
 
   redis-exporter-master:
-    image: oliver006/redis_exporter:v1.89.0-alpine
+    image: oliver006/redis_exporter:v1.101.1-alpine
     container_name: redis-exporter-master
     user: 999:999
     restart: unless-stopped
@@ -311,7 +311,7 @@ services:
       - 127.0.0.1:9121:9121
 
   redis-exporter-slave-1:
-    image: oliver006/redis_exporter:v1.89.0-alpine
+    image: oliver006/redis_exporter:v1.101.1-alpine
     container_name: redis-exporter-slave-1
     user: 999:999
     restart: unless-stopped
@@ -341,7 +341,7 @@ services:
       - 127.0.0.1:9122:9122
 
   redis-exporter-slave-2:
-    image: oliver006/redis_exporter:v1.89.0-alpine
+    image: oliver006/redis_exporter:v1.101.1-alpine
     container_name: redis-exporter-slave-2
     user: 999:999
     restart: unless-stopped
@@ -371,7 +371,7 @@ services:
       - 127.0.0.1:9123:9123
 
   redis-exporter-slave-3:
-    image: oliver006/redis_exporter:v1.89.0-alpine
+    image: oliver006/redis_exporter:v1.101.1-alpine
     container_name: redis-exporter-slave-3
     user: 999:999
     restart: unless-stopped
@@ -401,7 +401,7 @@ services:
       - 127.0.0.1:9124:9124
 
   redis-exporter-sentinel-1:
-    image: oliver006/redis_exporter:v1.89.0-alpine
+    image: oliver006/redis_exporter:v1.101.1-alpine
     container_name: redis-exporter-sentinel-1
     user: 999:999
     restart: unless-stopped
@@ -434,7 +434,7 @@ services:
       - 127.0.0.1:9125:9125
 
   redis-exporter-sentinel-2:
-    image: oliver006/redis_exporter:v1.89.0-alpine
+    image: oliver006/redis_exporter:v1.101.1-alpine
     container_name: redis-exporter-sentinel-2
     user: 999:999
     restart: unless-stopped
@@ -467,7 +467,7 @@ services:
       - 127.0.0.1:9126:9126
 
   redis-exporter-sentinel-3:
-    image: oliver006/redis_exporter:v1.89.0-alpine
+    image: oliver006/redis_exporter:v1.101.1-alpine
     container_name: redis-exporter-sentinel-3
     user: 999:999
     restart: unless-stopped
@@ -500,7 +500,7 @@ services:
       - 127.0.0.1:9127:9127
 
   redis-prometheus:
-    image: prom/prometheus:v3.14.0
+    image: prom/prometheus:v3.17.0
     container_name: redis-prometheus
     user: 65534:65534
     restart: unless-stopped
@@ -537,7 +537,7 @@ services:
       - redis-prometheus-data:/prometheus
 
   redis-grafana:
-    image: grafana/grafana:13.2.1
+    image: grafana/grafana:13.4.1
     container_name: redis-grafana
     user: "472:0"
     restart: unless-stopped

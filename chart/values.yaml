@@ -43,7 +43,7 @@ image:
   registry: ""
   # -- Defaults to the engine's official image. Debian-based and Alpine-based images work.
   repository: ""
-  # -- A fixed version as a string, such as `8.8.6-alpine` or `"8.8"` (with `--set-string`). Defaults to the version
+  # -- A fixed version as a string, such as `8.12.2-alpine` or `"8.12"` (with `--set-string`). Defaults to the version
   # that this chart pins.
   tag: ""
   # -- Pins the image, in the form `sha256:HASH`.
@@ -320,7 +320,7 @@ metrics:
     # -- The exporter image, which must contain a shell.
     repository: oliver006/redis_exporter
     # -- The tag of the exporter image.
-    tag: v1.89.0-alpine
+    tag: v1.101.1-alpine
     # -- Pins the image, in the form `sha256:HASH`.
     digest: ""
     # -- The pull policy of the exporter image.

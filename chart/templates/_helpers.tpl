@@ -57,8 +57,8 @@ annotations:
 
 {{- define "vedette.serverImage" -}}
 {{- $defaults := dict
-  "redis" (dict "repository" "redis" "tag" "8.8.6")
-  "valkey" (dict "repository" "valkey/valkey" "tag" "9.1.5")
+  "redis" (dict "repository" "redis" "tag" "8.12.2")
+  "valkey" (dict "repository" "valkey/valkey" "tag" "9.2.2")
 }}
 {{- include "vedette.imageReference" (merge (dict "root" . "image" .Values.image) (get $defaults .Values.engine)) }}
 {{- end }}

@@ -31,10 +31,11 @@ that the tests have run with. Other versions from the minimum upward are expecte
 
 | Server | Minimum | Tested | Default image (untested) |
 | --- | --- | --- | --- |
-| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (main tests, upgrade and compatibility tests) | \`${ENGINE_IMAGES.redis}\` |
-| Valkey | - | ${readBootstrapVersion("valkey-server")} (main tests, upgrade and compatibility tests) | \`${ENGINE_IMAGES.valkey}\` |
+| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (main tests), 8.12 (see below) | \`${ENGINE_IMAGES.redis}\` |
+| Valkey | - | ${readBootstrapVersion("valkey-server")} (main tests), 9.2 (see below) | \`${ENGINE_IMAGES.valkey}\` |
 
-The main tests are the unit tests and the shorter integration and Docker tests.
+The main tests are the unit tests, the shorter integration and Docker tests, and those of upgrades. Redis 8.12 and Valkey 9.2 are
+built from source, and tested as local processes: the core promises, backups, the standby, security and upgrades.
 
 Valkey 9 or later can [adopt or restore the data of Redis 7.4 or later](../guides/migration.md#migrate-from-redis-74-or-later-to-valkey) if a trial
 load succeeds. The tests move data from Redis ${readBootstrapVersion("redis-server")} to Valkey ${readBootstrapVersion("valkey-server")}.
@@ -70,6 +71,7 @@ Each list expires ${SECURITY_FIXES_MAX_AGE_DAYS} days after its date.
 | Grafana | - | None; see [below](#checked-only-against-source-code). | \`${AUX_SERVICE_IMAGES.grafana}\` |
 
 The Docker tests build their images from the installed programs, so they do not cover the default images.
+Do not use HAProxy 3.5, whose automatic chroot hides the proxy's own socket.
 
 ## Operating systems
 

@@ -7,8 +7,8 @@
  */
 
 export const ENGINE_IMAGES = {
-  redis: "redis:8.8.6",
-  valkey: "valkey/valkey:9.1.5",
+  redis: "redis:8.12.2",
+  valkey: "valkey/valkey:9.2.2",
 } as const;
 
 /**
@@ -16,11 +16,11 @@ export const ENGINE_IMAGES = {
  * lines.
  */
 export const AUX_SERVICE_IMAGES = {
-  proxy: "haproxy:3.2.27",
-  exporter: "oliver006/redis_exporter:v1.89.0-alpine",
-  prometheus: "prom/prometheus:v3.14.0",
-  alertmanager: "prom/alertmanager:v0.34.0",
-  grafana: "grafana/grafana:13.2.1",
+  proxy: "haproxy:3.4.11",
+  exporter: "oliver006/redis_exporter:v1.101.1-alpine",
+  prometheus: "prom/prometheus:v3.17.0",
+  alertmanager: "prom/alertmanager:v0.35.1",
+  grafana: "grafana/grafana:13.4.1",
 } as const;
 
 /**

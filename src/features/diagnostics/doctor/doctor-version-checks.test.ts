@@ -36,7 +36,7 @@ function diagnoseServers(product: ServerEngine, version: string, origin: string,
 
 it.each<[ServerEngine, string, string, string]>([
   ["redis", "7.4.2", "redis:7.4.2", "7.4.12"],
-  ["redis", "8.8.0", ENGINE_IMAGES.redis, "8.8.6"],
+  ["redis", "8.12.1", ENGINE_IMAGES.redis, "8.12.2"],
   ["redis", "8.8.5", "redis:8.8.5", "8.8.6"],
   ["redis", "8.12.0", "redis:8.12.0", "8.12.2"],
   ["redis", "7.4.9", "/usr/local/bin/redis-server", "7.4.12"],
