@@ -8,7 +8,12 @@ import { parseMasterAddress, parseSentinelReplicas } from "../../redis/sentinel-
 import { EXTERNAL_MASTER_LOGIN_RECORD, type ExternalMaster } from "../../state/adoption-records.ts";
 import type { Context } from "../../engine/context.ts";
 import { parseSentinelHello, type SentinelHello } from "./adoption-peers.ts";
-import { connectToExternalServer, isAddressOf, type ExternalMasterCredentials } from "./external-master.ts";
+import {
+  connectToExternalServer,
+  isAddressOf,
+  type ExternalLogin,
+  type ExternalMasterCredentials,
+} from "./external-master.ts";
 import {
   planExternalAclGrant,
   buildAclGrantCommands,
@@ -300,7 +305,17 @@ async function withOldSentinel<T>(
   } catch (cause) {
     throw new VedetteError(`contacting the Sentinel ${formatHostPort(sentinel)}: ${describeError(cause)}`, {
       cause,
-      next: "check that the Sentinel is reachable and also accepts the password in REDISCLI_AUTH",
+      next: adviseOnSentinelFailure(cause, login.username),
     });
   }
+}
+
+/** Returns the remedy for a failed request to an old Sentinel, which must accept the old server's login. */
+export function adviseOnSentinelFailure(cause: unknown, username: ExternalLogin["username"]): string {
+  if (!(cause instanceof RedisError && cause.kind === "auth"))
+    return "check that the Sentinel is running and reachable from this host";
+  // The rule `>` adds a password, so the Sentinel's clients and peers can keep theirs.
+  const rules =
+    (username ?? "default") === "default" ? "default >PASSWORD" : `${username} on >PASSWORD +@all`;
+  return `the old Sentinels must also accept the server's login: run ACL SETUSER ${rules} and SENTINEL FLUSHCONFIG on each, with the password in REDISCLI_AUTH; their own password stays valid`;
 }
