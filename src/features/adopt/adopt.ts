@@ -67,6 +67,7 @@ import {
   getExternalTls,
   recordExternalMaster,
   resolveServerAddress,
+  saveGrantOnExternalMaster,
   type AdoptionKeyCounts,
   type ExternalLogin,
   type ExternalMasterCredentials,
@@ -356,6 +357,7 @@ async function startAdoption(
       await deleteExternalMasterRecords(ctx);
       throw appendAdoptionWarningsToError(error, report);
     }
+    await saveGrantOnExternalMaster(ctx, redis);
   } finally {
     redis.close();
   }

@@ -2,7 +2,7 @@ import { lookup } from "node:dns/promises";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import type { Address } from "../../cluster/snapshot.ts";
-import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { ConnectionCredentials } from "../../redis/access.ts";
 import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
@@ -14,6 +14,7 @@ import {
   type ExternalMaster,
 } from "../../state/adoption-records.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
+import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
 import { readReplicationErrorBaseline } from "../../engine/actions/replication-errors.ts";
 import { QUERY_TIMEOUT_MS, trustExternalMasterOsUser, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -197,6 +198,24 @@ export async function grantAccessOnExternalMaster(
     // The server is kept only for rollback, so Sentinel must never promote it.
     ["CONFIG", "SET", "replica-priority", "0"],
   ]);
+}
+
+/**
+ * Saves the grant in the external master's configuration file, if that server has an AOF. A restart would otherwise
+ * lock out the nodes and all Sentinels, which then promote a node while the server keeps accepting writes.
+ *
+ * Without an AOF the server may restart with old data or none. The lockout then keeps the nodes from copying that.
+ * A failure is only reported, because the adoption works as long as the server keeps running.
+ */
+export async function saveGrantOnExternalMaster(ctx: Context, redis: RedisConnection): Promise<void> {
+  try {
+    if ((await getConfigValue(redis, "appendonly")) === "yes") await rewriteConfigFile(redis);
+  } catch (err) {
+    ctx.report(
+      `the configuration file of ${formatHostPort(redis)} was not rewritten (${describeError(err)}); do not restart that server during the migration, or its later writes may be lost`,
+      { level: "warn", err },
+    );
+  }
 }
 
 /**

@@ -90,6 +90,25 @@ it.each([0, 2])("commits immediately after the old master and %i of its Sentinel
   expect(await sentinels[2]?.call("SENTINEL", "MASTERS")).toEqual([]);
 });
 
+it("replicates the writes of an old master with an AOF after it restarts", async () => {
+  const { cluster, old, adopt } = await setUp();
+  await adopt();
+  await old.restart();
+  await old.call("SET", "after", "restart");
+  for (const node of cluster.listDataNodeIds())
+    await waitForText(() => cluster.call(node, "GET", "after"), "restart");
+});
+
+it("keeps the nodes' data if an old master without an AOF restarts empty", async () => {
+  const { cluster, old, succeed, adopt, expectRecovered } = await setUp({ config: ["appendonly no"] });
+  await adopt();
+  await old.restart();
+  await cluster.waitFor("a node is promoted", ({ master }) => (master?.node ?? null) !== null);
+  await old.stop();
+  await succeed("adopt", "--commit");
+  await expectRecovered();
+});
+
 it("takes a timeout for a stopped server only with --accept unreachable", async () => {
   const { cluster, old, sentinels, succeed, expectRefusal, adopt, expectRecovered } = await setUp();
   await adopt();
