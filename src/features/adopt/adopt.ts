@@ -68,6 +68,7 @@ import {
   recordExternalMaster,
   resolveServerAddress,
   saveGrantOnExternalMaster,
+  updateHostStartFiles,
   type AdoptionKeyCounts,
   type ExternalLogin,
   type ExternalMasterCredentials,
@@ -362,6 +363,7 @@ async function startAdoption(
     redis.close();
   }
   try {
+    await updateHostStartFiles(ctx);
     await grantAccessOnOldReplicas(ctx, externalMaster, login);
     // When two groups of Sentinels disagree, the higher config epoch wins.
     const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));

@@ -3,6 +3,7 @@ import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { ConnectionCredentials } from "../../redis/access.ts";
 import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
@@ -14,6 +15,7 @@ import {
   type ExternalMaster,
 } from "../../state/adoption-records.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
 import { readReplicationErrorBaseline } from "../../engine/actions/replication-errors.ts";
 import { QUERY_TIMEOUT_MS, trustExternalMasterOsUser, type Context } from "../../engine/context.ts";
@@ -169,9 +171,27 @@ export async function recordExternalMaster(
 }
 
 /** Deletes the state records of the external master, including its credentials. */
-export async function deleteExternalMasterRecords({ runtime: { store } }: Context): Promise<void> {
+export async function deleteExternalMasterRecords(ctx: Context): Promise<void> {
+  const { store } = ctx.runtime;
   await store.write(EXTERNAL_MASTER_RECORD, null);
   await store.write(EXTERNAL_MASTER_LOGIN_RECORD, null);
+  // The adoption has ended, so its command cannot be repeated.
+  await updateHostStartFiles(ctx).catch((err: unknown) =>
+    ctx.report(
+      formatAdvice(
+        advise`a restarted node may still accept the old server as its master (${describeError(err)}); run ${vedette`up`}`,
+      ),
+      { level: "warn", err },
+    ),
+  );
+}
+
+/**
+ * Updates the external master in the start files on Linux hosts. systemd restarts a node with its existing files, and
+ * the node refuses a master that they do not name (`is_trusted_master` in assets/lib/start-redis.sh).
+ */
+export async function updateHostStartFiles({ topology, runtime }: Context): Promise<void> {
+  if (RUNTIME_TRAITS[topology.runtime].deploysOverSsh) await runtime.stateDirectory.bind();
 }
 
 /** Returns the value of a setting, or null if the server does not have it. */

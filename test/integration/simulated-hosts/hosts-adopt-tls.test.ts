@@ -7,6 +7,7 @@ import { getTlsFiles } from "../../../src/config/settings/security-settings.ts";
 import { listAllNodes } from "../../../src/config/topology.ts";
 import { queryNode } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
+import { getStatePaths } from "../../../src/state/state-paths.ts";
 import { issueCertificateChain, writeCertificateFiles } from "../../support/certificate-chain.ts";
 import { waitForText } from "../../support/external-deployment.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";
@@ -44,17 +45,25 @@ it.each(["generated", "supplied"])(
     const listTrust = async () => [
       ...new Set(await Promise.all(listAllNodes(topology).map((node) => old.isTrustedBy(node, caFile)))),
     ];
+    // After a reboot, a node follows the old master only if its start file names that server.
+    const listStartFileTrust = () =>
+      topology.redis.nodes.map((node) => {
+        const dir = getStatePaths(hosts.getTopology(node.hostName ?? "")).nodeDir(node);
+        return readFileSync(join(dir, "start.env"), "utf8").includes("EXTERNAL_MASTER=");
+      });
 
     vi.stubEnv("REDISCLI_AUTH", OLD_PASSWORD);
     const options = ["--sentinels", sentinel.name, "--ca", old.rootFile, "--accept", "user:default"];
     await runOk("a", "adopt", master.name, ...options).finally(() => vi.unstubAllEnvs());
     expect(await listTrust()).toEqual([true]);
+    expect(listStartFileTrust()).toEqual([true, true, true]);
     await runOk("b", "switchover");
     await waitForText(() => master.call("INFO", "replication"), "master_link_status:up");
     await old.stop();
     await runOk("c", "adopt", "--commit");
 
     expect(await listTrust()).toEqual([false]);
+    expect(listStartFileTrust()).toEqual([false, false, false]);
     expect(readFileSync(caFile, "utf8")).toBe(ownCa);
     for (const host of hosts.names) expect(hosts.openContext(host).access.tls?.ca).toBe(ownCa);
     const ctx = hosts.openContext("b");
