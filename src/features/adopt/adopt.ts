@@ -67,6 +67,8 @@ import {
   getExternalTls,
   recordExternalMaster,
   resolveServerAddress,
+  saveGrantOnExternalMaster,
+  updateHostStartFiles,
   type AdoptionKeyCounts,
   type ExternalLogin,
   type ExternalMasterCredentials,
@@ -356,10 +358,12 @@ async function startAdoption(
       await deleteExternalMasterRecords(ctx);
       throw appendAdoptionWarningsToError(error, report);
     }
+    await saveGrantOnExternalMaster(ctx, redis);
   } finally {
     redis.close();
   }
   try {
+    await updateHostStartFiles(ctx);
     await grantAccessOnOldReplicas(ctx, externalMaster, login);
     // When two groups of Sentinels disagree, the higher config epoch wins.
     const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));

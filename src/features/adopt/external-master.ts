@@ -2,7 +2,8 @@ import { lookup } from "node:dns/promises";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import type { Address } from "../../cluster/snapshot.ts";
-import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { ConnectionCredentials } from "../../redis/access.ts";
 import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
@@ -14,6 +15,8 @@ import {
   type ExternalMaster,
 } from "../../state/adoption-records.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
 import { readReplicationErrorBaseline } from "../../engine/actions/replication-errors.ts";
 import { QUERY_TIMEOUT_MS, trustExternalMasterOsUser, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -168,9 +171,27 @@ export async function recordExternalMaster(
 }
 
 /** Deletes the state records of the external master, including its credentials. */
-export async function deleteExternalMasterRecords({ runtime: { store } }: Context): Promise<void> {
+export async function deleteExternalMasterRecords(ctx: Context): Promise<void> {
+  const { store } = ctx.runtime;
   await store.write(EXTERNAL_MASTER_RECORD, null);
   await store.write(EXTERNAL_MASTER_LOGIN_RECORD, null);
+  // The adoption has ended, so its command cannot be repeated.
+  await updateHostStartFiles(ctx).catch((err: unknown) =>
+    ctx.report(
+      formatAdvice(
+        advise`a restarted node may still accept the old server as its master (${describeError(err)}); run ${vedette`up`}`,
+      ),
+      { level: "warn", err },
+    ),
+  );
+}
+
+/**
+ * Updates the external master in the start files on Linux hosts. systemd restarts a node with its existing files, and
+ * the node refuses a master that they do not name (`is_trusted_master` in assets/lib/start-redis.sh).
+ */
+export async function updateHostStartFiles({ topology, runtime }: Context): Promise<void> {
+  if (RUNTIME_TRAITS[topology.runtime].deploysOverSsh) await runtime.stateDirectory.bind();
 }
 
 /** Returns the value of a setting, or null if the server does not have it. */
@@ -197,6 +218,24 @@ export async function grantAccessOnExternalMaster(
     // The server is kept only for rollback, so Sentinel must never promote it.
     ["CONFIG", "SET", "replica-priority", "0"],
   ]);
+}
+
+/**
+ * Saves the grant in the external master's configuration file, if that server has an AOF. A restart would otherwise
+ * lock out the nodes and all Sentinels, which then promote a node while the server keeps accepting writes.
+ *
+ * Without an AOF the server may restart with old data or none. The lockout then keeps the nodes from copying that.
+ * A failure is only reported, because the adoption works as long as the server keeps running.
+ */
+export async function saveGrantOnExternalMaster(ctx: Context, redis: RedisConnection): Promise<void> {
+  try {
+    if ((await getConfigValue(redis, "appendonly")) === "yes") await rewriteConfigFile(redis);
+  } catch (err) {
+    ctx.report(
+      `the configuration file of ${formatHostPort(redis)} was not rewritten (${describeError(err)}); do not restart that server during the migration, or its later writes may be lost`,
+      { level: "warn", err },
+    );
+  }
 }
 
 /**
