@@ -312,7 +312,7 @@ export function checkNoPromotableForeignReplica(view: SnapshotWithTopology): Ope
   const reason = `${foreignReplica.host}:${foreignReplica.port} is not a node of this cluster, but the Sentinels may promote it`;
   return {
     reason,
-    next: advise`${getPreventPromotionHint(view.topology, foreignReplica)}; if it is already stopped, run ${vedette`sentinel reset`} to remove it from the Sentinels`,
+    next: advise`${getPreventPromotionHint(view, foreignReplica)}; if it is already stopped, run ${vedette`sentinel reset`} to remove it from the Sentinels`,
   };
 }
 

@@ -83,6 +83,23 @@ it("does not advise stopping an adopted server while the cluster's master is dow
   expect(findings.find(({ code }) => code === "ADOPTING")?.action).toMatch(/^keep that server/);
 });
 
+it("advises neither a rotation nor a forced master while the adopted server is the master", () => {
+  const { topology, snapshot } = buildDefaultCluster().foreignReplica();
+  const externalMaster = { host: "10.0.0.8", port: 6379, isSynced: true };
+  const findings = evaluateFindings(
+    { ...topology, security: { ...topology.security, auth: "acl" } },
+    {
+      ...snapshot,
+      externalMaster,
+      master: { ...snapshot.master!, ...externalMaster, node: null },
+      nodes: snapshot.nodes.map((node) => ({ ...node, ...createUnreachableStatus("waiting") })),
+    },
+  );
+  const getAction = (code: string) => findings.find((each) => each.code === code)?.action;
+  expect(getAction("FOREIGN_REPLICA")).toContain("replica-priority 0");
+  expect(getAction("NODE_WAITING")).toContain("adopt --commit");
+});
+
 it("treats a replication client without a port as harmless", () => {
   const builder = buildDefaultCluster().foreignReplica({
     port: 0,

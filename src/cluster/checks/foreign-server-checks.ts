@@ -177,7 +177,7 @@ export function checkForeignReplicaEntries(view: SnapshotWithTopology): Finding[
   const replicas = dedupeAddresses(topology, all);
   const serverFindings = replicas.map((replica) => {
     const others = replicas.filter((other) => other !== replica);
-    return createForeignReplicaFinding(topology, replica, getBestPriority(view, others));
+    return createForeignReplicaFinding(view, replica, getBestPriority(view, others));
   });
   return [...serverFindings, checkReplicationTools(reachableSentinels)].filter((result) => result !== null);
 }
@@ -192,7 +192,7 @@ function checkReplicationTools(sentinels: readonly SentinelStatus[]): Finding | 
 }
 
 function createForeignReplicaFinding(
-  topology: Topology,
+  view: SnapshotWithTopology,
   { host, port, priority }: ReplicaEntry,
   lowestPriority: number,
 ): Finding {
@@ -205,12 +205,17 @@ function createForeignReplicaFinding(
       : "a failover may promote it";
   return createFinding("FOREIGN_REPLICA", isUnpromotable ? "info" : "warning", null, {
     message: `${address} replicates from the master but is not a node of this cluster: ${consequence}`,
-    action: advise`${APPLY_CONFIG}, if it was a node of this cluster; otherwise ${isUnpromotable ? "stop it if it is not needed" : getPreventPromotionHint(topology, { host, port })}`,
+    action: advise`${APPLY_CONFIG}, if it was a node of this cluster; otherwise ${isUnpromotable ? "stop it if it is not needed" : getPreventPromotionHint(view, { host, port })}`,
   });
 }
 
 /** Returns advice on how to prevent an unmanaged replica from being promoted. */
-export function getPreventPromotionHint({ security, durability }: Topology, { host, port }: Address): Advice {
+export function getPreventPromotionHint(
+  { topology: { security, durability }, snapshot }: SnapshotWithTopology,
+  { host, port }: Address,
+): Advice {
+  if (snapshot.externalMaster)
+    return "stop it or, if it is a replica of the adopted server, run CONFIG SET replica-priority 0 there";
   // Changing its priority would require authenticating to the unmanaged server.
   if (security.auth !== "off")
     return advise`stop it, and run ${vedette`rotate password`} unless you know how it got the password; if it should be part of this cluster, add it to ${CONFIG_FILE}`;

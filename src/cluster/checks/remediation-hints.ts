@@ -17,6 +17,7 @@ import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { formatHostSuffix, getDirectiveValue, type RedisNode, type Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import { isExternalMaster } from "../external-master.ts";
 import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
 import { listUnreachableHosts, type UnreachableHost } from "../host-status.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
@@ -264,7 +265,7 @@ export const REMOVED_MASTER_HINT =
  * nothing, because its process is already running.
  */
 export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, cause }: RedisStatus): Advice {
-  const { quorum } = view.snapshot;
+  const { quorum, master } = view.snapshot;
   if (cause === "missing-data-dir")
     return advise`mount the disk${formatHostSuffix(view.topology, node)}, and the node starts by itself; if the data is permanently gone, run ${view.masterUp ? vedette`reinit ${node}` : advise`${vedette`up`}, which names the ways to continue`}`;
   if (quorum.reachable < quorum.needed)
@@ -275,6 +276,8 @@ export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, cause }
   // that every node trusts.
   if (cause === "password-rejected")
     return advise`${vedette`restart ${node}`}, to give it the current passwords`;
+  if (master !== null && isExternalMaster(view.snapshot, master))
+    return advise`check that the node can reach the adopted server; if that server is permanently gone, run ${vedette`adopt --commit`}`;
   if (view.masterUp)
     return advise`${vedette`sentinel-status`}; if the node keeps waiting, run ${vedette`switchover`}`;
   // An empty node that became master would erase the data on all other nodes.
