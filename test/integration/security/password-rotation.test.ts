@@ -243,11 +243,11 @@ it("leaves a pending edit of vedette.yaml for the next up", async () => {
   expect(result.code, result.err).toBe(0);
   expect(await listPendingChanges()).toEqual(pending);
   cluster = reopenCluster();
-  const directive = "lazyfree-lazy-eviction"; // `profile: cache` sets it to yes
+  const directive = "maxmemory-policy"; // `profile: cache` sets it to allkeys-lru
   for (const node of cluster.topology.redis.nodes) {
-    expect(await cluster.call(node.id, "CONFIG", "GET", directive)).toEqual([directive, "no"]);
+    expect(await cluster.call(node.id, "CONFIG", "GET", directive)).toEqual([directive, "noeviction"]);
     // A node that crashed now would restart with this file.
-    expect(readFileSync(cluster.runtime.paths.conf(node), "utf8")).not.toContain(`${directive} yes`);
+    expect(readFileSync(cluster.runtime.paths.conf(node), "utf8")).not.toContain(`${directive} allkeys-lru`);
   }
 });
 
