@@ -12,7 +12,7 @@ export interface CommandPermissions {
 }
 
 /**
- * The expected ACL permissions for every command of Redis 7.0 to 8.8 and Valkey 9.1, reviewed individually.
+ * The expected ACL permissions for every command of Redis 7.0 to 8.12, Valkey 9.1 and 9.2, reviewed individually.
  * `test/integration/security/acl-permissions.test.ts` tries every command that the server supports, and fails on one that is not
  * listed here.
  */
@@ -38,7 +38,8 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       xreadgroup xsetid xtrim zadd zdiffstore zincrby zinterstore zmpop zpopmax zpopmin zrangestore zrem
       zremrangebylex zremrangebyrank zremrangebyscore zunionstore
       client|capa client|import-source delex delifeq hgetdel hgetex hsetex increx msetex xackdel xcfgset
-      xdelex xidmprecord xnack`,
+      xdelex xidmprecord xnack bless|get bless|scan blmovem bzmove himport|discard himport|discardall
+      himport|prepare himport|set lmovem saddex sexpire sexpireat spersist spexpire spexpireat zmove zmovemember`,
   },
   /** Read-only commands. The backup user needs them to compare values. */
   {
@@ -52,7 +53,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       sscan strlen substr sunion time touch ttl type xinfo|consumers xinfo|groups xinfo|stream xlen
       xpending xrange xread xrevrange zcard zcount zdiff zinter zintercard zlexcount zmscore zrandmember
       zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan
-      zscore zunion clusterscan digest`,
+      zscore zunion clusterscan digest bitrangeintarray sdiffcard sexpiretime spexpiretime spttl sttl sunioncard`,
   },
   /** Connection commands that clients send before or during authentication. */
   {
@@ -86,7 +87,8 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
   {
     serverKind: "redis",
     users: ["backup"],
-    commands: `bgsave lolwut arcount arget argetrange argrep arinfo arlastitems arlen armget arnext arop arscan`,
+    commands: `bgsave lolwut arcount arget argetrange argrep arinfo arlastitems arlen armget arnext arop arscan
+      phget phgetall phmget phpathcount phpathexists phpathscan phprefixes phscan`,
   },
   /** Latency statistics and the slow log's length, but not the slow log's entries. */
   {
@@ -133,14 +135,16 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       keys lastsave shutdown slowlog|get slowlog|help slowlog|reset sort sort_ro swapdb
       cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots
       cluster|migration cluster|slot-stats cluster|syncslots commandlog|get commandlog|help commandlog|len
-      commandlog|reset hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop script|show trimslots`,
+      commandlog|reset hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop script|show trimslots
+      acl|delrole acl|digest acl|getrole acl|roles acl|setrole backup|abort backup|cleanup backup|help backup|list
+      backup|seal backup|start backup|status bless|clear bless|set config|info`,
   },
-  /** Arrays and vector sets. The default rules cannot name them, because other servers would refuse to start. */
+  /** Arrays, path hashes and vector sets. The default rules cannot name them, because other servers would refuse to start. */
   {
     serverKind: "redis",
     users: [],
     commands: `ardel ardelrange arinsert armset arring arseek arset VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER
-      VLINKS VRANDMEMBER VRANGE VREM VSETATTR VSIM`,
+      VLINKS VRANDMEMBER VRANGE VREM VSETATTR VSIM phdel phmset phpathdel phset`,
   },
   /** Valkey's aliases, which the rules cannot name for the same reason. */
   {
@@ -187,6 +191,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       client|trackinginfo client|unblock client|unpause command|count command|docs command|getkeys
       command|getkeysandflags command|help command|info command|list sentinel|config sentinel|debug sentinel|failover
       sentinel|flushconfig sentinel|help sentinel|info-cache sentinel|monitor sentinel|pending-scripts
-      sentinel|remove sentinel|reset sentinel|set sentinel|simulate-failure shutdown`,
+      sentinel|remove sentinel|reset sentinel|set sentinel|simulate-failure shutdown
+      acl|delrole acl|digest acl|getrole acl|roles acl|setrole`,
   },
 ];

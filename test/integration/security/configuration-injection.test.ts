@@ -47,9 +47,16 @@ it("drops the lines of a forged hello message when the supervisor restarts the S
     `sentinel myid ${"f".repeat(40)}`,
   ];
   const hello = `127.0.0.1,1,x\n${lines.join("\n")},0,${name},${master.host},${master.port},0`;
+  const original = readConf(cluster, SENTINEL);
   await cluster.call(SENTINEL, "PUBLISH", "__sentinel__:hello", hello);
-  expect(readConf(cluster, SENTINEL)).toContain(lines[0]);
   await cluster.kill(SENTINEL);
+  const peerLine = `sentinel known-sentinel ${name} 127.0.0.1 1 x`;
+  // Redis 8.12 and Valkey 9.2 write no such lines, but can inherit them from an earlier release.
+  if (!readConf(cluster, SENTINEL).includes(`\n${lines[0]}\n`))
+    writeFileSync(
+      cluster.runtime.paths.conf(requireNode(cluster.topology, SENTINEL)),
+      `${original}${[peerLine, ...lines].join("\n")}\n`,
+    );
   await cluster.runtime.supervisor.start();
   await cluster.waitFor("the Sentinel is back", ({ sentinels }) => sentinels.every(({ up }) => up));
 
@@ -58,7 +65,7 @@ it("drops the lines of a forged hello message when the supervisor restarts the S
   expect(existsSync(proof)).toBe(false);
   expect(readState()).toEqual(state);
   expect(listDroppedLines(cluster, SENTINEL)).toEqual([
-    `sentinel known-sentinel ${name} 127.0.0.1 1 x`,
+    peerLine,
     ...lines.with(1, "user intruder (redacted)"),
   ]);
 });
