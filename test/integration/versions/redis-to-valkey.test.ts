@@ -47,7 +47,7 @@ async function writeMixedData(
     await writeAllTypes(getSourceClient(source), prefix.repeat(prefix === "small:" ? 1 : 2_000), prefix);
     await source.call(
       "DEL",
-      ...["stream", "hash-field-ttl", "array", "vectorset"].map((type) => prefix + type),
+      ...["stream", "hash-field-ttl", "set-member-ttl", "array", "vectorset"].map((type) => prefix + type),
     );
   }
   await source.call("SADD", "integers", "1", "2", "3");
@@ -235,9 +235,10 @@ describe("before anything changes", () => {
 
   it("adopt refuses a command that the source has run and Valkey lacks, until it is no longer used", async () => {
     const [cluster, source] = [getCluster(), await startRedis()];
-    await source.call("INCREX", "counter");
+    await source.call("ARSET", "seats", "0", "a");
+    await source.call("DEL", "seats");
     expect(await runRefused(cluster, "adopt", source.name, "--dry-run")).toContain(
-      "can replicate INCREX, which",
+      "can replicate ARSET, which",
     );
     await source.call("CONFIG", "RESETSTAT");
     await runOk(cluster, "adopt", source.name, "--dry-run");
@@ -248,7 +249,7 @@ it("refuses the switchover after Valkey has rejected a command, until the nodes 
   const [cluster, source] = [await startValkey(), await startRedis()];
   await runOk(cluster, "adopt", source.name, "--yes");
   // Valkey has SET, but not this option.
-  await source.call("SET", "key", "value", "IFNE", "other");
+  await source.call("SET", "key", "value", "IFDNE", "0".repeat(16));
   await cluster.waitFor("no node can be promoted", ({ nodes }) =>
     nodes.every(({ priority }) => priority === 0),
   );
@@ -270,7 +271,7 @@ it("does not commit to a node that has rejected a command and then restarted", a
   const [cluster, source] = [await startValkey(), await startRedis()];
   await source.call("SET", "before", "value");
   await runOk(cluster, "adopt", source.name, "--yes");
-  await source.call("SET", "key", "value", "IFNE", "other");
+  await source.call("SET", "key", "value", "IFDNE", "0".repeat(16));
   const [node = ""] = cluster.listDataNodeIds();
   const hasMarker = async () => "vedette-diverged" in (await cluster.runtime.data.listFileSizes(node, null));
   await expect.poll(hasMarker).toBe(true);
