@@ -19,6 +19,11 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
       ["vedette.yaml:1:54 redis.config.dual-channel-replication-enabled: can lose data"],
     ],
   ),
+  ...["lz4", "yes", "3"].map((value): (typeof INVALID_CONFIGS)[number] => [
+    `an archive with repl-compression ${value}`,
+    `backup: { pointInTime: true }\nredis: { config: { repl-compression: ${value} } }`,
+    ["vedette.yaml:1:24 backup.pointInTime: requires uncompressed replication, but redis-master has"],
+  ]),
   ["a list", "- a", ["vedette.yaml must be a mapping of keys"]],
   ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 invalid YAML"]],
   ["tabs", "redis:\n\tport: 1\n", ["vedette.yaml:2:1 invalid YAML"]],

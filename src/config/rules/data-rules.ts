@@ -116,7 +116,7 @@ const MIN_ARCHIVE_INTERVAL_MS = 1_000;
 
 /**
  * Reports an error if point-in-time recovery is enabled without its prerequisites: an AOF with timestamps and
- * an RDB preamble on every node, and an archive interval of at least one second.
+ * an RDB preamble on every node, an uncompressed replication stream, and an archive interval of at least one second.
  */
 export function checkPointInTimePrerequisites(topology: Topology, { problems }: ValidationRuleContext): void {
   const { pointInTime, archiveIntervalMs } = topology.backup;
@@ -141,6 +141,13 @@ export function checkPointInTimePrerequisites(topology: Topology, { problems }: 
     "AOF base files in RDB format",
     "aof-use-rdb-preamble: no",
   );
+  // A replica counts the compressed bytes, so every run would take it for a full resync and start a chain (aof-status.ts).
+  for (const node of nodes) {
+    const compression = getDirectiveValue(node, "repl-compression") ?? "no";
+    if (/^(?:no|0)$/i.test(compression)) continue;
+    reportConflict(node, "uncompressed replication", `repl-compression: ${compression}`);
+    break;
+  }
 
   function reportConflict(node: RedisNode | undefined, requirement: string, directive: string): void {
     if (node === undefined) return;
