@@ -76,6 +76,8 @@ export class ReplayPlanner {
   private readonly filters: readonly WriteFilter[];
   private readonly from: number;
   private readonly marker: string;
+  /** True once a write may have given a field a TTL. Other archives are spared a script call for each `HINCRBY`. */
+  private hasFieldTtls = false;
 
   constructor(private readonly options: PlannerOptions) {
     this.selectedWrites = new WriteCounter(options.filter);
@@ -107,7 +109,7 @@ export class ReplayPlanner {
   plan(writes: readonly ArchivedWrite[], sink: ReplaySink): void {
     for (const write of writes) this.assertReplayable(write);
     if ((writes[0]?.time ?? 0) < this.from && !this.isTracking) {
-      for (const write of writes) runWrite(write, false, sink);
+      for (const write of writes) this.runWrite(write, false, sink);
       return;
     }
     const selections = this.filters.flatMap((filter) => this.select(filter, writes) ?? []);
@@ -115,13 +117,26 @@ export class ReplayPlanner {
     const isLinked = selections.length === 0 && this.planLink(writes, "later", sink);
     for (const write of writes)
       if (isFlush(write)) this.planFlush(write, selections, sink);
-      else runWrite(write, this.planWrite(write, selections, isLinked, sink), sink);
+      else this.runWrite(write, this.planWrite(write, selections, isLinked, sink), sink);
     if (selections.length > 0)
       this.planLink(writes, writes.every(isBlindWrite) ? "selected" : "coupled", sink);
   }
 
   private get isTracking(): boolean {
     return this.trackedKeys.size + this.flushedDatabases.size > 0;
+  }
+
+  /** Runs a write, and checks the hash fields that it needs. Redis hides a field whose TTL has passed, even while it loads an AOF. */
+  private runWrite(write: ArchivedWrite, isTracked: boolean, sink: ReplaySink): void {
+    const { name, db, command } = write;
+    const expectFields = (fields: readonly Buffer[]): void =>
+      sink.call(toCall("expectFields", write, [db, command.argv[1] ?? "", ...fields]));
+    const required = listRequiredFields(write);
+    if (required.length > 0) expectFields(required);
+    sink.run(write, isTracked);
+    if (name === "hpersist") sink.call(toCall("persisted", write, [db, ...command.argv.slice(1)]));
+    else if (name === "hpexpireat" || name === "hsetex") this.hasFieldTtls = true;
+    else if (name === "hincrby" && this.hasFieldTtls) expectFields(command.argv.slice(2, 3));
   }
 
   private assertReplayable(write: ArchivedWrite): void {
@@ -300,10 +315,14 @@ export class ReplayPlanner {
   }
 }
 
-function runWrite(write: ArchivedWrite, isTracked: boolean, sink: ReplaySink): void {
-  sink.run(write, isTracked);
-  if (write.name === "hpersist")
-    sink.call(toCall("persisted", write, [write.db, ...write.command.argv.slice(1)]));
+/** Returns the fields that an `HSETEX` with `FXX` has found, or none for any other write. */
+function listRequiredFields({ name, command: { argv } }: ArchivedWrite): Buffer[] {
+  if (name !== "hsetex") return [];
+  const start = argv.findIndex((arg, index) => index > 1 && String(arg).toLowerCase() === "fields") + 2;
+  const end = start + 2 * Number(argv[start - 1]);
+  const options = [...argv.slice(2, start - 2), ...argv.slice(end)];
+  if (!options.some((arg) => String(arg).toLowerCase() === "fxx")) return [];
+  return argv.slice(start, end).filter((_, index) => index % 2 === 0);
 }
 
 function toCall(

@@ -75,3 +75,30 @@ it("names the hash that a late HPERSIST damages on Redis 8.8, in a restore, an u
   );
   expect(kept).toEqual(["OK", null, "1"]);
 });
+
+it("lists a hash in an undo if HINCRBY or HSETEX FXX has missed a field in the replay", async () => {
+  const { cluster } = await SourceSite.start({ replicas: 1, yaml: ONE_SENTINEL_YAML + REDIS_8.yaml });
+  const redis = await connectMaster(cluster);
+  await redis.callPipelined([
+    ["MULTI"],
+    ...["counter", "session"].map((key) => ["HSETEX", key, "PX", 500, "FIELDS", 1, "f", 10] as const),
+    ["HSETEX", "intact", "EX", 3_600, "FIELDS", 1, "f", 10],
+    ...["counter", "intact"].map((key) => ["HINCRBY", key, "f", 5] as const),
+    ["HEXPIRE", "counter", 3_600, "FIELDS", 1, "f"],
+    ...["session", "intact"].map((key) => ["HSETEX", key, "FXX", "FIELDS", 1, "f", 20] as const),
+    ["EXEC"],
+  ]);
+  const period = await runInOwnSeconds(redis, () => redis.call("DEL", "counter", "session", "intact"));
+  const undone = await runVedetteAsync(
+    cluster.dir,
+    "restore",
+    "--undo",
+    period,
+    "--keys",
+    "*",
+    "--yes",
+    "--json",
+  );
+  expect(listReasons(JSON.parse(undone.out)), undone.err).toEqual({ counter: "unknown", session: "unknown" });
+  expect(await redis.call("HGET", "intact", "f")).toBe("20");
+});

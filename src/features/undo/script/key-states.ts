@@ -12,6 +12,8 @@ local keys, ids = {}, {}
 local checked = {}
 -- True once the server has ignored an HPERSIST (see dropped-persists.ts). Any expired field may then be one that was kept.
 local hasDroppedPersist = false
+-- By database and name: the hashes in which a write has missed a field, because its TTL had passed by the time of the replay.
+local misread = {}
 -- The second and the name of the write that is being replayed, and the database of the function's connection.
 local now, commandName, selected
 
@@ -153,7 +155,7 @@ local function fork(db, name, isFlushed)
   local reply = isFlushed and redis.pcall('MOVE', name, target) or redis.pcall('COPY', name, name, 'DB', target)
   -- Some types of modules have no COPY.
   if type(reply) == 'table' then undone(key, 'RESTORE', math.max(0, key.expiry), actual(key, 'DUMP'), 'ABSTTL') end
-  if hasDroppedPersist and hidesField(target, name) then tolerate(key, 'unknown') end
+  if misread[db .. ':' .. name] or hasDroppedPersist and hidesField(target, name) then tolerate(key, 'unknown') end
   return key
 end
 

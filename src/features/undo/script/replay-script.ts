@@ -90,6 +90,15 @@ function operations.persisted(args)
   end
 end
 
+-- Arguments: a key, and fields that the master could read at this point.
+function operations.expectFields(args)
+  local db, name = tonumber(args[4]), args[5]
+  if call(db, 'TYPE', name).ok ~= 'hash' then return end
+  for i = 6, #args do
+    if call(db, 'HEXISTS', name, args[i]) == 0 then misread[db .. ':' .. name] = true return end
+  end
+end
+
 -- Handles an undone value that has expired before a later write, or may have.
 local function checkExpiry(key)
   if key.expiry < 0 or not hasExpired(key, now + 1000) and undone(key, 'EXISTS') == 1 then return end
