@@ -295,6 +295,18 @@ describe("archive source checks", () => {
     expect(findReasonToSwitchArchiveNode(allLinksDown, "redis-slave-1")).toBeNull();
   });
 
+  it.each([{ rejectedCommands: 1 }, { isProcessUnknown: true }])(
+    "stays on the master when no connected replica can be archived (%o)",
+    (changes) => {
+      const { snapshot } = buildDefaultCluster();
+      const nodes = snapshot.nodes.map((each) => (each.role === "replica" ? { ...each, ...changes } : each));
+      expect(decidePass(createChain({ node: "redis-master" }), { ...snapshot, nodes }, null)).toEqual({
+        action: "extend",
+        switchReason: null,
+      });
+    },
+  );
+
   it("closes a chain of schema 1 instead of converting it", () => {
     expect(decidePass(createChain({ schema: 1 }), buildDefaultCluster().snapshot, null).action).toBe("close");
   });

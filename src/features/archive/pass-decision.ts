@@ -2,7 +2,7 @@ import { checkNotDiverged } from "../../cluster/divergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 import type { ReplicationDelays } from "../../state/state-records.ts";
-import { chooseBackupSourceNode } from "../backup/backup-source.ts";
+import { chooseBackupSourceNode, listBackupSourceNodes } from "../backup/backup-source.ts";
 import { CHAIN_SCHEMA_VERSION, type ArchiveChain } from "./archive-chain.ts";
 import { getCurrentDelayMs } from "./delay-decision.ts";
 
@@ -39,8 +39,10 @@ export function decidePass(
 }
 
 /** Returns the reason to archive from a node other than `id`, which responds, or null if that node is still suitable. */
-function findReasonToSwitchArchiveNode({ nodes, master }: Snapshot, id: string): string | null {
-  if (!nodes.some((each) => each.node !== id && isConnectedReplica(each))) return null;
+function findReasonToSwitchArchiveNode(snapshot: Snapshot, id: string): string | null {
+  const { nodes, master } = snapshot;
+  // Without another usable replica, every run would start a new chain on the master.
+  if (listBackupSourceNodes(snapshot).every((node) => node === id || node === master?.node)) return null;
   if (master?.node === id) return `${id} is now the master`;
   const isConnected = nodes.some((each) => each.node === id && isConnectedReplica(each));
   return isConnected ? null : `${id} is disconnected from its master`;
