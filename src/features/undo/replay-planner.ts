@@ -126,7 +126,7 @@ export class ReplayPlanner {
     return this.trackedKeys.size + this.flushedDatabases.size > 0;
   }
 
-  /** Runs a write, and checks the hash fields that it needs. Redis hides a field whose TTL has passed, even while it loads an AOF. */
+  /** Runs a write, and checks the hash fields that it needs. Redis before 8.4 can hide them during the load (see expired-fields.ts). */
   private runWrite(write: ArchivedWrite, isTracked: boolean, sink: ReplaySink): void {
     const { name, db, command } = write;
     const expectFields = (fields: readonly Buffer[]): void =>

@@ -146,5 +146,5 @@ function renderUpgradePlan({ from, to, failing, losses, switchoverFrom, prefligh
 function renderUpgradeResult({ restarted, to, master, seconds }: UpgradeResult): string {
   if (restarted.length === 0)
     return `all nodes already run the installed version: ${to.product} ${to.version}`;
-  return `${restarted.length} nodes now run ${to.product} ${to.version} (took ${seconds.toFixed(1)} s); ${master ?? "no node"} is master`;
+  return `${restarted.length} ${restarted.length === 1 ? "node now runs" : "nodes now run"} ${to.product} ${to.version} (took ${seconds.toFixed(1)} s); ${master ?? "no node"} is master`;
 }

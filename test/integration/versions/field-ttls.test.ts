@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
-import { REDIS_8 } from "../../support/current-servers.ts";
+import { INSTALLED_SERVERS, REDIS_8 } from "../../support/current-servers.ts";
 import { ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { connectMaster, runAt, SourceSite } from "../../support/two-sites.ts";
 import { listReasons } from "../../support/undo-cluster.ts";
@@ -9,7 +9,7 @@ import { runInOwnSeconds } from "../../support/undo-period.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 it("names the hash that a late HPERSIST damages on Redis 8.8, in a restore, an undo and a promotion", async () => {
-  const options = { replicas: 1, yaml: ONE_SENTINEL_YAML + REDIS_8.yaml };
+  const options = { replicas: 1, yaml: ONE_SENTINEL_YAML + INSTALLED_SERVERS[0].yaml };
   const site = await SourceSite.start(options);
   const source = site.cluster;
   const fields = (...names: string[]) => ["FIELDS", names.length, ...names];
@@ -76,7 +76,7 @@ it("names the hash that a late HPERSIST damages on Redis 8.8, in a restore, an u
   expect(kept).toEqual(["OK", null, "1"]);
 });
 
-it("lists a hash in an undo if HINCRBY or HSETEX FXX has missed a field in the replay", async () => {
+it("replays HINCRBY and HSETEX FXX exactly after the TTL that they found, in a restore and in an undo", async () => {
   const { cluster } = await SourceSite.start({ replicas: 1, yaml: ONE_SENTINEL_YAML + REDIS_8.yaml });
   const redis = await connectMaster(cluster);
   await redis.callPipelined([
@@ -89,16 +89,13 @@ it("lists a hash in an undo if HINCRBY or HSETEX FXX has missed a field in the r
     ["EXEC"],
   ]);
   const period = await runInOwnSeconds(redis, () => redis.call("DEL", "counter", "session", "intact"));
-  const undone = await runVedetteAsync(
-    cluster.dir,
-    "restore",
-    "--undo",
-    period,
-    "--keys",
-    "*",
-    "--yes",
-    "--json",
-  );
-  expect(listReasons(JSON.parse(undone.out)), undone.err).toEqual({ counter: "unknown", session: "unknown" });
-  expect(await redis.call("HGET", "intact", "f")).toBe("20");
+  const readFields = () =>
+    redis.callPipelined(["counter", "session", "intact"].map((key) => ["HGET", key, "f"]));
+  await runAt(cluster, "restore", "--undo", period, "--keys", "*", "--yes");
+  expect(await readFields()).toEqual(["15", "20", "20"]);
+
+  await redis.call("DEL", "counter", "session", "intact");
+  const before = new Date(Date.parse(period.split("..")[0]!) - 1_000).toISOString();
+  await runAt(cluster, "restore", "--to-time", before, "--keys", "*", "--yes");
+  expect(await readFields()).toEqual(["15", "20", "20"]);
 });

@@ -16,12 +16,14 @@ import {
   type RedisCommandInfo,
   type RedisCommandTable,
 } from "../../../redis/command-table.ts";
-import { connect, type RedisConnection } from "../../../redis/connection.ts";
+import { connect, queryInfo, type RedisConnection } from "../../../redis/connection.ts";
+import { getServerInfo } from "../../../redis/info.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import { findExitError } from "../../../runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import type { Workspace } from "../../../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
+import { allowFieldSwitch, hideExpiredFields, showExpiredFields } from "./expired-fields.ts";
 import { hideUnsafeCommands, SCRATCH_COMMAND_NAMES } from "./hidden-commands.ts";
 import { selectSharedDataLoadingSettings } from "./load-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
@@ -103,11 +105,8 @@ export async function withScratchServer<T>(
   const dir = dirname(rdb);
   const binary = await binaries.resolve("redis-server", { dir, expendable: true });
   const { nodes } = ctx.topology.redis;
-  const restricted = await restrictForAof(
-    ctx,
-    options,
-    withModulePaths(options.settings ?? selectSharedDataLoadingSettings(nodes), binary),
-  );
+  const configured = withModulePaths(options.settings ?? selectSharedDataLoadingSettings(nodes), binary);
+  const { settings: restricted, showsExpiredFields } = await prepareAofLoad(ctx, options, configured);
   // An empty server shows which commands the binary has.
   const hidesCommands = options.isChecked !== true && (appendOnly !== undefined || existsSync(rdb));
   const settings = hidesCommands ? hideUnsafeCommands(restricted) : restricted;
@@ -146,6 +145,7 @@ export async function withScratchServer<T>(
       hidesCommands ? SCRATCH_COMMAND_NAMES : {},
     );
     try {
+      if (showsExpiredFields) await hideExpiredFields(redis);
       const { usesImages } = RUNTIME_TRAITS[ctx.topology.runtime];
       const result = await work(redis, usesImages ? join(dir, SOCKET) : socket);
       if (options.savesRdb === true) await workspace?.download(dir, basename(rdb));
@@ -179,17 +179,14 @@ export function withModulePaths(
   });
 }
 
-/**
- * Returns settings that allow only the commands that an AOF needs, because an AOF is untrusted input. Gets
- * the command table from an empty scratch server.
- * @throws {DataLoadRejectedError} if a module needs further commands, and the AOF may contain one of them
- */
-async function restrictForAof(
+/** Returns the settings with which a server loads an AOF safely and exactly. Asks an empty scratch server what the binary has. */
+async function prepareAofLoad(
   ctx: Context,
-  { rdb, appendOnly, action, signal }: ScratchServerOptions,
+  options: ScratchServerOptions,
   configured: readonly ConfLine[],
-): Promise<readonly ConfLine[]> {
-  if (appendOnly === undefined) return configured;
+): Promise<{ settings: readonly ConfLine[]; showsExpiredFields: boolean }> {
+  const { rdb, appendOnly, action, signal } = options;
+  if (appendOnly === undefined) return { settings: configured, showsExpiredFields: false };
   const empty = {
     rdb: join(dirname(rdb), `${randomUUID()}.rdb`),
     databases: 1,
@@ -197,14 +194,40 @@ async function restrictForAof(
     action,
     signal,
   };
-  const [table, redaction] = await withScratchServer(ctx, empty, (redis) =>
-    Promise.all([readRedisCommandTable(redis), redis.call("CONFIG", "GET", REDACTION_SETTING)]),
+  const [table, redaction, info] = await withScratchServer(ctx, empty, (redis) =>
+    Promise.all([
+      readRedisCommandTable(redis),
+      redis.call("CONFIG", "GET", REDACTION_SETTING),
+      queryInfo(redis, "server"),
+    ]),
   );
   // Valkey 9.2 would not say which command it has rejected.
-  const settings =
+  const unredacted =
     Array.isArray(redaction) && redaction[1] === "yes"
       ? [...configured, { name: REDACTION_SETTING, args: ["no"] }]
       : configured;
+  const settings = await restrictForAof(ctx, { ...options, appendOnly }, unredacted, table);
+  const showsExpiredFields =
+    appendOnly.dir !== null &&
+    (await showExpiredFields(getServerInfo(info), join(dirname(rdb), appendOnly.dir), appendOnly.file));
+  return { settings: showsExpiredFields ? allowFieldSwitch(settings) : settings, showsExpiredFields };
+}
+
+/**
+ * Returns settings that allow only the commands that an AOF needs, because an AOF is untrusted input.
+ * @throws {DataLoadRejectedError} if a module needs further commands, and the AOF may contain one of them
+ */
+async function restrictForAof(
+  ctx: Context,
+  {
+    rdb,
+    appendOnly,
+    action,
+    signal,
+  }: ScratchServerOptions & Required<Pick<ScratchServerOptions, "appendOnly">>,
+  settings: readonly ConfLine[],
+  table: RedisCommandTable,
+): Promise<ConfLine[]> {
   const needed = ["INFO", ...appendOnly.commands];
   if (!settings.some(({ name }) => name === "loadmodule"))
     return restrictToAofCommands(settings, table, needed);

@@ -133,8 +133,16 @@ local function giveUp(key, reason)
   if tolerate(key, reason) then setState(key, 'replaced') end
 end
 
+-- Unlike HEXISTS and HKEYS, this ignores the switch of expired-fields.ts, as HPERSIST does.
+local function lacksField(db, name, field) return call(db, 'HPEXPIRETIME', name, 'FIELDS', 1, field)[1] == -2 end
+
 local function hidesField(db, name)
-  return call(db, 'TYPE', name).ok == 'hash' and call(db, 'HLEN', name) ~= #call(db, 'HKEYS', name)
+  if call(db, 'TYPE', name).ok ~= 'hash' then return false end
+  local fields = call(db, 'HKEYS', name)
+  for _, field in ipairs(fields) do
+    if lacksField(db, name, field) then return true end
+  end
+  return call(db, 'HLEN', name) ~= #fields
 end
 
 -- Starts the undone value of a key as a copy of the archive's value, unless it has one. A flushed key can be moved.

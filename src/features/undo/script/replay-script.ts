@@ -86,7 +86,7 @@ function operations.persisted(args)
   local db, name = tonumber(args[4]), args[5]
   if hasDroppedPersist or call(db, 'TYPE', name).ok ~= 'hash' then return end
   for i = 8, #args do
-    if call(db, 'HEXISTS', name, args[i]) == 0 then hasDroppedPersist = hidesField(db, name) return end
+    if lacksField(db, name, args[i]) then hasDroppedPersist = hidesField(db, name) return end
   end
 end
 
