@@ -84,3 +84,17 @@ it("shows the evidence of a copy without an event, but not of a failover that lo
 it("never shortens the life of a copy", () => {
   expect(assess({ isAhead: true }, [], 1).days).toBe(3);
 });
+
+it("shows no evidence for the empty files of a master, which an adoption replaces", () => {
+  const label = { ...LABEL, ...MASTER, keys: 0 };
+  const copy = {
+    id: "copy",
+    node: "a",
+    createdAt: 0,
+    format: "aof",
+    bytes: 1,
+    isEmpty: true,
+    label,
+  } as const;
+  expect(assessSafetyCopy(copy, [], [], DAY_MS).evidence).toBeNull();
+});

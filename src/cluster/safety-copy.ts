@@ -97,7 +97,7 @@ export function assessSafetyCopy(
   const hasSign = isChecked ? event.answer !== "none" : label === null || findCopyEvidence(copy) !== null;
   const keepMs = Math.max(SAFETY_COPY_KEEP_MS, hasSign || incident !== undefined ? extendedKeepMs : 0);
   const isExplained = incident?.hasSavedWrites === true || (event?.answer === "none" && event.to !== null);
-  const evidence = isExplained ? null : findCopyEvidence(copy);
+  const evidence = isExplained || isEmpty ? null : findCopyEvidence(copy);
   return { id, node, createdAt, format, bytes, label, isEmpty, expiresAt: createdAt + keepMs, evidence };
 }
 
