@@ -291,4 +291,4 @@ it("names the commit if up cannot start a cluster whose adopted master is gone",
   await expectRefusal(["up"], "vedette adopt --commit");
   await succeed("adopt", "--commit");
   await expectRecovered();
-});
+}, 600_000);

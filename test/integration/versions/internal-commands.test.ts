@@ -3,6 +3,7 @@ import { readRedisCommandTable } from "../../../src/redis/command-table.ts";
 import { installStandInModules } from "../../support/stand-in-modules.ts";
 import { callMaster, connectMaster, runAt, SourceSite, waitForSameData } from "../../support/two-sites.ts";
 import { runInOwnSeconds } from "../../support/undo-period.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 async function startSource() {
   const { yaml, moduleDir, remove } = installStandInModules();
@@ -14,6 +15,12 @@ async function startSource() {
 it("keeps a standby following after an FT.CREATE on Redis 8", async () => {
   const { site, options } = await startSource();
   const standby = await site.startStandby(options);
+  // The first chain may start before the replica has connected.
+  const getChain = async () => (await site.listChains()).at(-1);
+  await waitFor("a chain of the replica", async () => (await getChain())?.node === "redis-slave-1", {
+    timeoutMs: 60_000,
+  });
+  const chain = await getChain();
 
   await callMaster(site.cluster, "FT.CREATE", "books");
   await callMaster(site.cluster, "SET", "after", "1");
@@ -21,7 +28,7 @@ it("keeps a standby following after an FT.CREATE on Redis 8", async () => {
   await waitForSameData(site.cluster, standby);
   for (const node of standby.listDataNodeIds())
     expect(await standby.call(node, "FT._LIST")).toEqual(["books"]);
-  expect(await site.listChains()).toHaveLength(1);
+  expect((await getChain())?.id).toBe(chain?.id);
 }, 200_000);
 
 it("undoes a write between two FT.CREATE commands on Redis 8", async () => {

@@ -16,8 +16,10 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML + server.yaml, { supervisor: true }),
   );
   let cluster: LiveCluster;
+  let lossId = "";
+  // Without the ID, the command would skip writes that are within a second of the failover, because their loss is not proven.
   const runLostWrites = (...args: string[]) =>
-    runVedetteInProcess(cluster.dir, "lost-writes", ...args, "--yes");
+    runVedetteInProcess(cluster.dir, "lost-writes", lossId, ...args, "--yes");
   const withMaster = async <T>(use: RedisCallback<T>) =>
     withNodeConnection(cluster.ctx, await cluster.getMaster(), use, 20_000);
 
@@ -48,12 +50,12 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     if (beforeCollection !== undefined) await withMaster(beforeCollection);
     await cluster.runtime.control.injectFault(oldMaster, "continue");
     const findEntry = async () => (await readLostWrites(cluster.runtime.store))[0];
-    expect(
-      await waitFor("the lost writes to be saved", findEntry, {
-        timeoutMs: 60_000,
-        describeState: () => cluster.collectLogs(),
-      }),
-    ).toMatchObject({ incompleteReason: null });
+    const entry = await waitFor("the lost writes to be saved", findEntry, {
+      timeoutMs: 60_000,
+      describeState: () => cluster.collectLogs(),
+    });
+    expect(entry).toMatchObject({ incompleteReason: null });
+    lossId = entry.id;
     await cluster.waitForConvergence();
     return result;
   }
