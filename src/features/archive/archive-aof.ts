@@ -93,13 +93,14 @@ const EMPTY_STATE: AofArchiveState = {
  * work: a stored file counts only once the chain's manifest lists it. A chain ends only on evidence that its node
  * cannot continue it, never because the node does not respond.
  *
- * @param isForced true to archive even if the chain is final and the cluster is still stopping
+ * @param options.isForced true to archive even if the chain is final and the cluster is still stopping
+ * @param options.keepsNode true to stay on a node that can continue the chain, although another one is preferable
  */
 export async function archiveAof(
   ctx: Context,
   store: BackupStore,
   signal: AbortSignal,
-  isForced = false,
+  { isForced = false, keepsNode = false } = {},
 ): Promise<AofArchiveRunResult> {
   const { runtime, clock } = ctx;
   assertArchiveEnabled(ctx);
@@ -118,7 +119,7 @@ export async function archiveAof(
         return toArchiveRunResult(store, stored, { addedBytes: 0, newChainReason: null });
       const active = await clearFinalMarks(job, stored);
       const waiting = await finishReplacedChains(job, record.replacedChains);
-      const pass = await runArchivePass(job, record, active, readAt, watch);
+      const pass = await runArchivePass({ ...job, keepsNode }, record, active, readAt, watch);
       const { chain, addedBytes, newChainReason, position, replaced } = pass;
       const { id, node, from, until } = chain;
       const replacedChains = replaced === undefined ? waiting : [...waiting, replaced];
@@ -231,7 +232,7 @@ async function runArchivePass(
   }
   const gap = await findGapToFill(job, updated, record.restorableUntil ?? active.until);
   if (gap !== null) return switchNode(updated, gap.reason, gap);
-  if (plan.switchReason !== null) return switchNode(updated, plan.switchReason);
+  if (plan.switchReason !== null && job.keepsNode !== true) return switchNode(updated, plan.switchReason);
   const rollover = decideRollover(updated, aofStatus, snapshot.observedAt);
   if (rollover.action === "start-chain") return rollOverChain(job, node, outcome, rollover.reason);
   if (rollover.action === "rewrite") await requestAofRewrite(ctx, node, job.action);

@@ -101,7 +101,7 @@ async function archiveUpToOffset(
     await ctx.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
   for (let run = 1; run <= MAX_RUNS; run += 1) {
     const hasAllWrites = last?.node != null && (await waitForWrittenOffset(ctx, last.node, master, signal));
-    const result = await archiveAof(ctx, store, signal, true);
+    const result = await archiveAof(ctx, store, signal, { isForced: true });
     if (hasAllWrites && result.chain === last?.chain) return result.chain;
     last = result;
   }

@@ -75,6 +75,8 @@ export interface AofArchiveRunContext {
   backlogBytes?: number;
   /** True if the store is not the configured one, which still needs the nodes' held files. */
   isOtherStore?: boolean;
+  /** See `archiveAof`. */
+  keepsNode?: boolean;
 }
 
 /**

@@ -31,6 +31,8 @@ export interface ArchiveRequest extends BackupRepository, FetchStoredFileRequest
 
 /** How long to wait until the archive has the whole last second of the period, in ms. A dry run waits for the supervisor. */
 const PERIOD_END_TIMEOUT_MS = 15_000;
+/** A move to another node would end the history that the undo replays. */
+const ARCHIVE_OPTIONS = { keepsNode: true };
 
 /** Reads the archive's commands without a gap, from the base file before a period up to the present. */
 export class ArchiveFollower {
@@ -81,7 +83,7 @@ export class ArchiveFollower {
   /** Archives the latest writes. Throws if they do not continue the commands that have been read. */
   async refresh(): Promise<void> {
     const { ctx, store, signal } = this.request;
-    const { chain: activeId } = await archiveAof(ctx, store, signal);
+    const { chain: activeId } = await archiveAof(ctx, store, signal, ARCHIVE_OPTIONS);
     const lastId = this.path.at(-1)?.id;
     const chains =
       lastId === activeId ? [await readAofChainManifest(store, activeId)] : await readOwnChains(this.request);
@@ -123,7 +125,7 @@ async function waitForPeriod({
   isDryRun,
 }: ArchiveRequest): Promise<string> {
   const findChain = async (): Promise<string | null> => {
-    if (!isDryRun) await archiveAof(ctx, store, signal);
+    if (!isDryRun) await archiveAof(ctx, store, signal, ARCHIVE_OPTIONS);
     const record = await ctx.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
     return (record?.restorableUntil ?? 0) >= filter.until + 1_000 ? (record?.chain ?? null) : null;
   };
