@@ -124,6 +124,10 @@ devices = ${join(dir, "data")}
 mount_check = false
 fallocate_reserve = 0
 log_level = WARNING
+# After a timeout, a listing would lack the object until an updater runs.
+container_update_timeout = 60
+conn_timeout = 60
+node_timeout = 60
 [filter:healthcheck]
 use = egg:swift#healthcheck
 `;

@@ -104,14 +104,15 @@ it("offers no script and no MIGRATE to the files that a temporary server loads",
   writeFileSync(rdb, createRdb("REDIS0009"), "latin1");
   const options = { rdb, databases: 1, action: "testing", signal: new AbortController().signal };
   const replies = await withScratchServer(cluster.ctx, options, (redis) =>
-    redis.callPipelined([["EVAL", "return 7", 0], ["eval"], ["fcall"], ["evalsha"], ["migrate"]]),
+    // Unlike a file, a client of Redis 8 can repeat its previous command under the original name.
+    redis.callPipelined([["eval"], ["fcall"], ["evalsha"], ["migrate"], ["EVAL", "return 7", 0]]),
   );
   expect(replies.map((reply) => String(reply).includes("unknown command") || reply)).toEqual([
+    true,
+    true,
+    true,
+    true,
     7,
-    true,
-    true,
-    true,
-    true,
   ]);
 });
 
