@@ -160,7 +160,8 @@ describe("Helm chart with an existing cluster", () => {
     ["example/server:1", "8.8.2", "True", /^accepted$/],
     ["redis:7.4.12", "", "True", /runs redis:7.4.12, but this chart's default is/],
     ["redis:7.4.12", "", "False", /runs redis:7.4.12, but this chart's default is/],
-    ["redis:8.8.0", "", "True", /^accepted$/],
+    ["redis:8.8.4", "", "True", /runs redis:8.8.4, but this chart's default is/],
+    ["redis:8.12.0", "", "True", /^accepted$/],
   ])(
     "refuses an image that may not load the data, and an upgrade by a new default: %s to %s, Ready=%s",
     async (image, tag, status, expected) => {

@@ -69,6 +69,7 @@ it(
 
     // Without its supervisor, production itself writes nothing to the store.
     await production.runtime.supervisor.stop(5_000);
+    await runInProduction("backup", "archive"); // waits for the worker's last run
     const before = digestStore(store);
     const { schedule: _schedule, pointInTime: _pointInTime, drill: _drill, ...readOnly } = backup;
     expect(await runSection("Rehearse the recovery", await createSite({ backup: readOnly }))).toMatch(
