@@ -1,7 +1,7 @@
 // Redis hides a hash field whose TTL has passed even while it loads an AOF, so that HINCRBY starts from 0 and HSETEX FXX does
 // nothing (hashTypeGetValue in t_hash.c). Since 8.4, a DEBUG switch turns that off.
 import { randomUUID } from "node:crypto";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { compareFeatureVersions, type Release } from "../../../cluster/version-compatibility.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
@@ -29,7 +29,8 @@ export async function showExpiredFields(server: Release, dir: string, name: stri
   await writeFile(join(dir, file), encodeRespCommand([DEBUG, SWITCH, "1"]), { mode: 0o600 });
   // The incremental files must be numbered in ascending order, from 1 on.
   const renumbered = manifest.replaceAll(/(?<= seq )\d+(?= type i)/g, (seq) => String(Number(seq) + 1));
-  await writeFile(path, `file ${file} seq 1 type i\n${renumbered}`, "latin1");
+  await rm(path); // a copied file may be read-only
+  await writeFile(path, `file ${file} seq 1 type i\n${renumbered}`, { encoding: "latin1", mode: 0o600 });
   return true;
 }
 
