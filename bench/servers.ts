@@ -13,61 +13,84 @@ import { measureSwitchover, runSwitchover, waitUntilStable, type SwitchoverRun }
 
 const STORM_CLIENT_COUNT = 2_000;
 
-interface Gaps {
-  crash: number[];
-  switchover: number[];
+interface Runs {
+  crashGapsMs: number[];
+  switchovers: SwitchoverRun[];
 }
 
 /** Compares the servers of `TEST_REDIS_8` and `TEST_VALKEY_9` with those from conda-forge, with production settings. */
 export async function benchServers(bench: BenchContext): Promise<Measurement[]> {
   const measurements: Measurement[] = [];
-  for (const [index, server] of CURRENT_SERVERS.entries()) {
-    const baseline = await measureGaps(bench, INSTALLED_SERVERS[index] ?? server);
-    const gaps = await measureGaps(bench, server);
-    const cleanup = bench.cleanup.createChild();
-    const storm = await measureStorm(
-      cleanup,
-      { clientCount: STORM_CLIENT_COUNT },
-      PRODUCTION_YAML + server.yaml,
-      bench.log,
-    );
-    await cleanup.dispose();
-    measurements.push(
-      ...(["crash", "switchover"] as const).map((event) =>
-        createMeasurement("servers", `${server.name}, ${event}: write gap`, "ms", gaps[event], {
-          baseline: { label: "conda-forge's release", samples: baseline[event] },
-          targets: [{ field: "ratio", bound: "most", value: 1.2 }],
-        }),
-      ),
-      createMeasurement(
-        "servers",
-        `${server.name}: failovers with ${STORM_CLIENT_COUNT} TLS clients`,
-        "total",
-        [storm.failovers],
-        {
-          targets: [{ field: "value", bound: "most", value: 1 }],
-        },
-      ),
-      ...(await measureTlsAdoption(bench, server)),
-    );
-  }
+  for (const [index, server] of CURRENT_SERVERS.entries())
+    measurements.push(...(await compareServers(bench, server, INSTALLED_SERVERS[index] ?? server)));
   return measurements;
 }
 
-async function measureGaps(bench: BenchContext, server: CurrentServer): Promise<Gaps> {
-  const cluster = await ManagedCluster.create(bench.cleanup, {}, PRODUCTION_YAML + server.yaml);
-  await cluster.timeCommand("up");
-  const gaps: Gaps = { crash: [], switchover: [] };
-  for (let run = 0; run < bench.runs; run++)
-    gaps.switchover.push((await measureSwitchover(bench, cluster, server.name, runSwitchover)).gapMs);
-  for (let run = 0; run < bench.runs; run++)
-    gaps.crash.push((await killMaster(cluster, []))["first acknowledged write"]);
-  await cluster.destroy();
-  return gaps;
+async function compareServers(
+  bench: BenchContext,
+  server: CurrentServer,
+  installed: CurrentServer,
+): Promise<Measurement[]> {
+  const adoptions = await measureTlsAdoptions(bench, server);
+  const [baseline, runs] = [await measureFailovers(bench, installed), await measureFailovers(bench, server)];
+  const cleanup = bench.cleanup.createChild();
+  const storm = await measureStorm(
+    cleanup,
+    { clientCount: STORM_CLIENT_COUNT },
+    PRODUCTION_YAML + server.yaml,
+    bench.log,
+  );
+  await cleanup.dispose();
+  const compare = (
+    label: string,
+    samples: number[],
+    baselineLabel: string,
+    others: number[],
+    maxRatio: number,
+  ): Measurement =>
+    createMeasurement("servers", `${server.name}, ${label}`, "ms", samples, {
+      baseline: { label: baselineLabel, samples: others },
+      targets: [{ field: "ratio", bound: "most", value: maxRatio }],
+    });
+  const count = (label: string, value: number, max: number): Measurement =>
+    createMeasurement("servers", `${server.name}, ${label}`, "total", [value], {
+      targets: [{ field: "value", bound: "most", value: max }],
+    });
+  const getGaps = (each: readonly SwitchoverRun[]): number[] => each.map(({ gapMs }) => gapMs);
+  const getPauses = (each: readonly SwitchoverRun[]): number[] => each.map(({ pausedMs }) => pausedMs);
+  return [
+    compare("crash: write gap", runs.crashGapsMs, "conda-forge", baseline.crashGapsMs, 1.2),
+    compare(
+      "switchover: write gap",
+      getGaps(runs.switchovers),
+      "conda-forge",
+      getGaps(baseline.switchovers),
+      1.2,
+    ),
+    count(`crash with ${STORM_CLIENT_COUNT} TLS clients: failovers`, storm.failovers, 1),
+    compare("adoption: writes paused", getPauses(adoptions), "a switchover", getPauses(runs.switchovers), 1),
+    compare("adoption: write gap", getGaps(adoptions), "a switchover", getGaps(runs.switchovers), 1),
+    count("adoption: writes lost", Math.max(...adoptions.map(({ lost }) => lost)), 0),
+  ];
 }
 
-/** Compares the switchover from an adopted server with one in the same cluster before the adoption. */
-async function measureTlsAdoption(bench: BenchContext, server: CurrentServer): Promise<Measurement[]> {
+async function measureFailovers(bench: BenchContext, server: CurrentServer): Promise<Runs> {
+  const cluster = await ManagedCluster.create(bench.cleanup, {}, PRODUCTION_YAML + server.yaml);
+  await cluster.timeCommand("up");
+  const runs: Runs = { crashGapsMs: [], switchovers: [] };
+  for (let run = 0; run < bench.runs; run++)
+    runs.switchovers.push(await measureSwitchover(bench, cluster, server.name, runSwitchover));
+  for (let run = 0; run < bench.runs; run++) {
+    const gapMs = (await killMaster(cluster, []))["first acknowledged write"];
+    bench.log(`${server.name}, crash: gap ${Math.round(gapMs)} ms`);
+    runs.crashGapsMs.push(gapMs);
+  }
+  await cluster.destroy();
+  return runs;
+}
+
+/** Measures switchovers from an adopted server that accepts only TLS. */
+async function measureTlsAdoptions(bench: BenchContext, server: CurrentServer): Promise<SwitchoverRun[]> {
   const cleanup = bench.cleanup.createChild();
   const dir = cleanup.createTempDir();
   writeCertificateFiles(dir, await issueCertificateChain());
@@ -86,39 +109,12 @@ async function measureTlsAdoption(bench: BenchContext, server: CurrentServer): P
     createProductionYaml({ ca, cert, key }) + server.yaml,
   );
   await cluster.timeCommand("up");
-  const measure = (name: string) =>
-    measureSwitchover(bench, cluster, `${server.name}, ${name}`, runSwitchover);
-  const ordinary: SwitchoverRun[] = [];
-  const adopting: SwitchoverRun[] = [];
-  for (let run = 0; run < bench.runs; run++) ordinary.push(await measure("supplied certificate"));
+  const runs: SwitchoverRun[] = [];
   for (let run = 0; run < bench.runs; run++) {
     await waitUntilStable(cluster);
     await cluster.timeCommand("adopt", run === 0 ? `127.0.0.1:${port}` : "--rollback", "--yes");
-    adopting.push(await measure("adoption"));
+    runs.push(await measureSwitchover(bench, cluster, `${server.name}, adoption`, runSwitchover));
   }
   await cleanup.dispose();
-  const label = `${server.name}, adoption over TLS`;
-  return [
-    ...(["pausedMs", "gapMs"] as const).map((field) =>
-      createMeasurement(
-        "servers",
-        `${label}: ${field === "gapMs" ? "write gap" : "writes paused"}`,
-        "ms",
-        adopting.map((run) => run[field]),
-        {
-          baseline: { label: "a switchover", samples: ordinary.map((run) => run[field]) },
-          targets: [{ field: "ratio", bound: "most", value: 1 }],
-        },
-      ),
-    ),
-    createMeasurement(
-      "servers",
-      `${label}: writes lost`,
-      "writes",
-      [Math.max(...adopting.map(({ lost }) => lost))],
-      {
-        targets: [{ field: "value", bound: "most", value: 0 }],
-      },
-    ),
-  ];
+  return runs;
 }
