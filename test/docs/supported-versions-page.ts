@@ -31,11 +31,11 @@ that the tests have run with. Other versions from the minimum upward are expecte
 
 | Server | Minimum | Tested | Default image (untested) |
 | --- | --- | --- | --- |
-| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (main tests), 8.12 (see below) | \`${ENGINE_IMAGES.redis}\` |
-| Valkey | - | ${readBootstrapVersion("valkey-server")} (main tests), 9.2 (see below) | \`${ENGINE_IMAGES.valkey}\` |
+| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (main tests), 8.12 (core promises, backups, security, upgrades) | \`${ENGINE_IMAGES.redis}\` |
+| Valkey | - | ${readBootstrapVersion("valkey-server")} (main tests), 9.2 (core promises, standby, security, upgrades, some backup tests) | \`${ENGINE_IMAGES.valkey}\` |
 
 The main tests are the unit tests, the shorter integration and Docker tests, and those of upgrades. Redis 8.12 and Valkey 9.2 are
-built from source, and tested as local processes: the core promises, backups, the standby, security and upgrades.
+built from source, and tested only as local processes.
 
 Valkey 9 or later can [adopt or restore the data of Redis 7.4 or later](../guides/migration.md#migrate-from-redis-74-or-later-to-valkey) if a trial
 load succeeds. The tests move data from Redis ${readBootstrapVersion("redis-server")} to Valkey ${readBootstrapVersion("valkey-server")}.
@@ -64,7 +64,7 @@ Each list expires ${SECURITY_FIXES_MAX_AGE_DAYS} days after its date.
 
 | Component | Minimum | Tested | Default image (untested) |
 | --- | --- | --- | --- |
-| HAProxy | - | 2.6, 3.2 (four proxy tests) | \`${AUX_SERVICE_IMAGES.proxy}\` |
+| HAProxy | - | 2.6, 3.4 (proxy tests) | \`${AUX_SERVICE_IMAGES.proxy}\` |
 | redis_exporter | ${MIN_REDIS_EXPORTER_VERSION.join(".")} | 1.45 | \`${AUX_SERVICE_IMAGES.exporter}\` |
 | Prometheus | - | 2.42 | \`${AUX_SERVICE_IMAGES.prometheus}\` |
 | Alertmanager | - | 0.25 | \`${AUX_SERVICE_IMAGES.alertmanager}\` |
