@@ -94,7 +94,7 @@ const EMPTY_STATE: AofArchiveState = {
  * cannot continue it, never because the node does not respond.
  *
  * @param options.isForced true to archive even if the chain is final and the cluster is still stopping
- * @param options.keepsNode true to stay on a node that can continue the chain, although another one is preferable
+ * @param options.keepsNode true to stay on a node that has become the master. A disconnected or lagging replica is still replaced.
  */
 export async function archiveAof(
   ctx: Context,
@@ -232,7 +232,8 @@ async function runArchivePass(
   }
   const gap = await findGapToFill(job, updated, record.restorableUntil ?? active.until);
   if (gap !== null) return switchNode(updated, gap.reason, gap);
-  if (plan.switchReason !== null && job.keepsNode !== true) return switchNode(updated, plan.switchReason);
+  const staysOnMaster = job.keepsNode === true && snapshot.master?.node === node.id;
+  if (plan.switchReason !== null && !staysOnMaster) return switchNode(updated, plan.switchReason);
   const rollover = decideRollover(updated, aofStatus, snapshot.observedAt);
   if (rollover.action === "start-chain") return rollOverChain(job, node, outcome, rollover.reason);
   if (rollover.action === "rewrite") await requestAofRewrite(ctx, node, job.action);
