@@ -1,57 +1,37 @@
-// The layers of src/, from lowest to highest. A layer may import only from the layers before it.
-// ARCHITECTURE.md describes each layer.
-const CORE = [
-  "base",
-  "certificates",
-  "config",
-  "redis",
-  "render",
-  "cluster",
-  "state",
-  "runtimes",
-  "engine",
-  "terminal",
-  "html",
-];
+// The layers of src/, from lowest to highest. A folder may import only from itself and from the layers before it, so the
+// folders of one layer are siblings. ARCHITECTURE.md describes each layer.
+const CORE = ["base", "certificates", "config", "redis", "render", "cluster", "state", "runtimes", "engine"];
+const DATA = ["commands store copies", "catalog", "scratch", "archive keys"];
 const FEATURES = [
-  "configuration",
-  "safety-copies",
-  "incidents",
-  "history",
-  "failover",
-  "security",
-  "lifecycle",
-  "backup",
-  "archive",
-  "restore",
-  "recovery",
-  "undo",
-  "standby",
-  "lost-writes",
-  "upgrade",
-  "adopt",
-  "monitoring",
-  "resource-usage",
-  "connect",
-  "diagnostics",
-  "drills",
-  "file-transfer",
-  "kubernetes",
-  "hosts",
+  "configuration connect failover incidents monitoring resource-usage safety-copies security undo",
+  "backup history lifecycle",
+  "archive credentials diagnostics restore upgrade",
+  "adopt file-transfer lost-writes standby stored-backups",
+  "drills hosts kubernetes",
 ];
 const PROGRAMS = ["supervisor", "console", "cli", "client", "bin"];
-const LAYERS = [...CORE, ...FEATURES.map((name) => `features/${name}`), ...PROGRAMS];
+const within = (parent) => (layer) => layer.split(" ").map((name) => `${parent}/${name}`);
+const LAYERS = [
+  ...CORE.map((name) => [name]),
+  ...DATA.map(within("data")),
+  ["terminal"],
+  ["html"],
+  ...FEATURES.map(within("features")),
+  ...PROGRAMS.map((name) => [name]),
+];
 
-const matchLayers = (layers) => `^src/(${layers.join("|")})/`;
+const matchLayers = (layers) => `^src/(${layers.flat().join("|")})/`;
 
 module.exports = {
   forbidden: [
-    ...LAYERS.map((layer, index) => ({
-      name: `${layer}-imports-a-higher-layer`,
-      severity: "error",
-      from: { path: matchLayers([layer]) },
-      to: { path: "^src/", pathNot: matchLayers(LAYERS.slice(0, index + 1)) },
-    })),
+    ...LAYERS.flatMap((layer, index) =>
+      layer.map((folder) => ({
+        name: `${folder}-imports-a-sibling-or-a-higher-layer`,
+        severity: "error",
+        from: { path: matchLayers([folder]) },
+        to: { path: "^src/", pathNot: matchLayers([...LAYERS.slice(0, index), folder]) },
+      })),
+    ),
     {
       name: "folder-is-not-a-listed-layer",
       severity: "error",
@@ -83,7 +63,7 @@ module.exports = {
       comment: "Use the Runtime interface. Only commands and supervisor tasks may use the host directly.",
       severity: "error",
       from: {
-        path: "^src/(engine|features)/",
+        path: "^src/(engine|data|features)/",
         pathNot: [
           "-(command|task)\\.ts$",
           "/drills/sandbox\\.ts$",

@@ -4,8 +4,8 @@ import { linkSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { DAY_MS } from "../src/base/units.ts";
-import { parseArchiveChainManifest, type ArchiveChain } from "../src/features/archive/archive-chain.ts";
-import { pageSegments } from "../src/features/archive/chain-index.ts";
+import { parseArchiveChainManifest, type ArchiveChain } from "../src/data/archive/format/archive-chain.ts";
+import { pageSegments } from "../src/data/archive/format/chain-index.ts";
 import type { HistoryEvent } from "../src/state/history-file.ts";
 
 const HOUR_MS = DAY_MS / 24;

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { DAY_MS } from "../src/base/units.ts";
-import { getLastArchivedCommandTime } from "../src/features/archive/archive-chain.ts";
-import { readAofChainManifest } from "../src/features/archive/chain-store.ts";
-import { openS3Store } from "../src/features/backup/store/open-store.ts";
+import { getLastArchivedCommandTime } from "../src/data/archive/format/archive-chain.ts";
+import { readAofChainManifest } from "../src/data/archive/format/chain-store.ts";
+import { openS3Store } from "../src/data/store/open-store.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../src/state/state-records.ts";
 import { S3Proxy } from "../test/support/s3-proxy.ts";
 import type { BenchContext } from "./cleanup-stack.ts";

@@ -3,7 +3,7 @@ import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { tryOrNull } from "../src/base/errors.ts";
-import { parseBackupManifest, type BackupManifest } from "../src/features/backup/backup-manifest.ts";
+import { parseBackupManifest, type BackupManifest } from "../src/data/catalog/backup-manifest.ts";
 import { withConnection } from "../src/redis/connection.ts";
 import { resolvePackageFile } from "../src/runtimes/control-plane/package-files.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";

@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import { systemClock } from "../src/base/clock.ts";
 import { getTlsFiles } from "../src/config/settings/security-settings.ts";
 import { connectNode, type Context } from "../src/engine/context.ts";
-import { subscribeToSentinel } from "../src/features/history/sentinel-subscription.ts";
+import { subscribeToSentinel } from "../src/engine/sentinel-subscription.ts";
 import type { RedisConnection } from "../src/redis/connection.ts";
 import { resolvePackageFile } from "../src/runtimes/control-plane/package-files.ts";
 import { waitFor } from "../test/support/wait-timeout.ts";

@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { pollUntil } from "../src/base/clock.ts";
-import { parseBackupManifest } from "../src/features/backup/backup-manifest.ts";
+import { parseBackupManifest } from "../src/data/catalog/backup-manifest.ts";
 import { requireBinary } from "../src/runtimes/control-plane/processes/binaries.ts";
 import { requireMaster, withServer } from "../test/workload/cluster-access.ts";
 import type { BenchContext } from "./cleanup-stack.ts";

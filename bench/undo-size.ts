@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { formatArchiveTime } from "../src/features/archive/archive-chain.ts";
+import { formatArchiveTime } from "../src/data/archive/format/archive-chain.ts";
 import { withConnection, type RedisCommand } from "../src/redis/connection.ts";
 import { runWithPeakMemory } from "./backup.ts";
 import type { BenchContext } from "./cleanup-stack.ts";

@@ -8,13 +8,13 @@ import {
   holdsFilesOf,
   listDroppedCopies,
   listSafetyCopies,
-} from "../src/features/safety-copies/stored-copies.ts";
+} from "../src/data/copies/stored-copies.ts";
 import { buildContainerStartEnv } from "../src/render/node-start-env.ts";
 import { LocalNodeDataFileManager } from "../src/runtimes/local/local-data.ts";
 import { getStatePaths } from "../src/state/state-paths.ts";
 import { buildDefaultCluster } from "./support/cluster-builder.ts";
 
-// Runs assets/lib/safety-copies.sh against files and INFO replies, and reads the result with src/features/safety-copies/stored-copies.ts.
+// Runs assets/lib/safety-copies.sh against files and INFO replies, and reads the result with src/data/copies/stored-copies.ts.
 
 const [OLD, NEW, NONE] = ["a", "b", "0"].map((digit) => digit.repeat(40)) as [string, string, string];
 const { topology } = buildDefaultCluster();

@@ -1,6 +1,6 @@
 # Holds a node's AOF files until the archive has them. Redis deletes them after each rewrite, which a busy node does many times
 # between two archive runs. Every node holds its files, so that any of them can continue the archive.
-# See docs/decisions/archive-chains.md. src/features/archive/held-files.ts reads and releases the links.
+# See docs/decisions/archive-chains.md. src/data/archive/write/held-files.ts reads and releases the links.
 #
 # An archive run creates DATA_DIR/held/archive. Without that directory, these functions do nothing. Below it:
 #   NAME            a hard link to a base file or an incremental file

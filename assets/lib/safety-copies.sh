@@ -1,6 +1,6 @@
 # Safety copies. A node always holds hard links to its current files, labeled with their replication ID. When Redis replaces
 # the files, the links are released if the server still has that ID, and otherwise become a safety copy.
-# See docs/decisions/safety-copies.md. src/features/safety-copies/stored-copies.ts reads the copies, and the supervisor expires them.
+# See docs/decisions/safety-copies.md. src/data/copies/stored-copies.ts reads the copies, and the supervisor expires them.
 #
 # Below DATA_DIR/held:
 #   current/aof/, current/rdb/  the links. The RDB file is held only while the AOF does not have the data.

@@ -1577,7 +1577,7 @@ truncate_file() {
 # --- assets/lib/archive-links.sh ---
 # Holds a node's AOF files until the archive has them. Redis deletes them after each rewrite, which a busy node does many times
 # between two archive runs. Every node holds its files, so that any of them can continue the archive.
-# See docs/decisions/archive-chains.md. src/features/archive/held-files.ts reads and releases the links.
+# See docs/decisions/archive-chains.md. src/data/archive/write/held-files.ts reads and releases the links.
 #
 # An archive run creates DATA_DIR/held/archive. Without that directory, these functions do nothing. Below it:
 #   NAME            a hard link to a base file or an incremental file
@@ -1718,7 +1718,7 @@ update_archive_links() {
 # --- assets/lib/safety-copies.sh ---
 # Safety copies. A node always holds hard links to its current files, labeled with their replication ID. When Redis replaces
 # the files, the links are released if the server still has that ID, and otherwise become a safety copy.
-# See docs/decisions/safety-copies.md. src/features/safety-copies/stored-copies.ts reads the copies, and the supervisor expires them.
+# See docs/decisions/safety-copies.md. src/data/copies/stored-copies.ts reads the copies, and the supervisor expires them.
 #
 # Below DATA_DIR/held:
 #   current/aof/, current/rdb/  the links. The RDB file is held only while the AOF does not have the data.

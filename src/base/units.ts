@@ -1,4 +1,5 @@
 import prettyBytes from "pretty-bytes";
+import prettyMs from "pretty-ms";
 
 /** Parsing and formatting of human-readable durations, times and sizes. */
 
@@ -119,4 +120,9 @@ export function formatUtcOffset(minutes: number): string {
 /** Formats a time (Unix ms) as `2026-05-04 12:30:00 UTC`. */
 export function formatUtcTime(time: number): string {
   return `${new Date(time).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}
+
+/** Formats a duration given in ms, to the second and with at most two units. */
+export function formatAge(ms: number): string {
+  return prettyMs(Math.max(0, ms), { secondsDecimalDigits: 0, unitCount: 2 });
 }

@@ -5,7 +5,7 @@ import { describeError, UsageError } from "../base/errors.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { getBackupDir, isOnLocalHost, listAllNodes, type Topology } from "../config/topology.ts";
 import { ErrorDeduplicator } from "../engine/supervisor-task.ts";
-import { createHostBackupFiles } from "../features/backup/store/host-backup-files.ts";
+import { createHostBackupFiles } from "../data/store/host-backup-files.ts";
 import { collectOwnSupportFiles } from "../features/diagnostics/support-bundle/collect-cluster-hosts.ts";
 import { readAvailableSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
 import type { AgentApi } from "../runtimes/hosts/agent-api.ts";

@@ -4,7 +4,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
 import { createContext, type ObservingContext } from "../engine/context.ts";
 import { observeWithoutLogs } from "../engine/observe-cluster.ts";
-import { SentinelSubscription } from "../features/history/sentinel-subscription.ts";
+import { SentinelSubscription } from "../engine/sentinel-subscription.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
 import { ClusterPods } from "../runtimes/kubernetes/cluster-pods.ts";

@@ -50,9 +50,9 @@ import { NodeScriptsTask } from "../features/lifecycle/node-scripts-task.ts";
 import { recordLosses } from "../features/lost-writes/record-losses.ts";
 import { SafetyCopiesTask } from "../features/safety-copies/safety-copies-task.ts";
 import { BackupStoreWatcher } from "../features/backup/store-watch-task.ts";
-import { CredentialsSaver } from "../features/backup/credentials/credentials-task.ts";
-import { pinIncidentBackups } from "../features/backup/catalog/key-drop-pinning.ts";
-import { openBackupStore } from "../features/backup/store/open-store.ts";
+import { CredentialsSaver } from "../features/credentials/credentials-task.ts";
+import { pinIncidentBackups } from "../features/backup/retention/key-drop-pinning.ts";
+import { openBackupStore } from "../data/store/open-store.ts";
 import { createReplacedValuesTask } from "../features/restore/keys/replaced-values-task.ts";
 import { KeyCountDropMonitor } from "../features/incidents/key-count-task.ts";
 import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";
@@ -77,7 +77,7 @@ import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-tas
 import type { NodeObserver } from "../runtimes/interface/node-host.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import type { Reporter } from "../base/reporter.ts";
-import { ReplacedClusterFence } from "../features/archive/takeover/fence-task.ts";
+import { ReplacedClusterFence } from "../features/archive/fence-task.ts";
 
 const RETRY_INTERVAL_MS = 1_000;
 

@@ -53,7 +53,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       JSON_OPTION,
     ],
     runs: READS_BACKUPS,
-    load: async () => (await import("../features/recovery/list-command.ts")).runBackupListCommand,
+    load: async () => (await import("../features/stored-backups/list-command.ts")).runBackupListCommand,
   },
   {
     usage: "backup archive",
@@ -102,7 +102,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       JSON_OPTION,
     ],
     runs: READS_BACKUPS_WITH_TEMPORARY_SERVER,
-    load: async () => (await import("../features/recovery/verify-command.ts")).runBackupVerifyCommand,
+    load: async () => (await import("../features/stored-backups/verify-command.ts")).runBackupVerifyCommand,
   },
   {
     usage: "backup download <id>",
@@ -110,7 +110,8 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     argument: "ID of a backup, or `latest`",
     options: [["-o, --out <path>", "the new file"], IDENTITY_OPTION, FROM_CLUSTER_OPTION, STORE_OPTION],
     runs: READS_BACKUPS,
-    load: async () => (await import("../features/recovery/download-command.ts")).runBackupDownloadCommand,
+    load: async () =>
+      (await import("../features/stored-backups/download-command.ts")).runBackupDownloadCommand,
   },
   {
     usage: "backup prune",
@@ -133,14 +134,15 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     argument: "name of the other cluster's backups in `backup list`",
     options: [STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
-    load: async () => (await import("../features/recovery/import-command.ts")).runBackupImportCommand,
+    load: async () => (await import("../features/stored-backups/import-command.ts")).runBackupImportCommand,
   },
   {
     usage: "test-restore",
     summary: "restore the archive, or else the newest backup, into a temporary server; changes nothing",
     options: [IDENTITY_OPTION, FROM_CLUSTER_OPTION, STORE_OPTION, JSON_OPTION],
     runs: READS_BACKUPS_WITH_TEMPORARY_SERVER,
-    load: async () => (await import("../features/recovery/test-restore-command.ts")).runTestRestoreCommand,
+    load: async () =>
+      (await import("../features/stored-backups/test-restore-command.ts")).runTestRestoreCommand,
   },
   {
     usage: "restore [id...]",

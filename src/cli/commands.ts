@@ -237,7 +237,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     summary: "stop the cluster and delete all data and state",
     options: [DRY_RUN_OPTION, JSON_OPTION],
     runs: CLEAN_ROUTES,
-    load: async () => (await import("../features/recovery/local-site.ts")).runLocalCleanCommand,
+    load: async () => (await import("../features/stored-backups/local-site.ts")).runLocalCleanCommand,
   },
   {
     usage: "service install",

@@ -72,7 +72,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     runs: IN_CLUSTER,
     load: async () => {
       const { runAcknowledgeCommand } = await import("../features/incidents/acknowledge-command.ts");
-      const { unpinBackup } = await import("../features/backup/catalog/key-drop-pinning.ts");
+      const { unpinBackup } = await import("../features/backup/retention/key-drop-pinning.ts");
       return (invocation) => runAcknowledgeCommand(invocation, unpinBackup);
     },
   },

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { createManifestFixture } from "../../test/support/backup-manifest.ts";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import type { BenchmarkReport } from "../features/drills/benchmark/benchmark.ts";
-import { evaluateRetention } from "../features/backup/catalog/retention-policy.ts";
+import { evaluateRetention } from "../features/backup/retention/retention-policy.ts";
 import type { FlushResult } from "../features/lifecycle/flush-all.ts";
 import type { ReplicationTestResult } from "../features/drills/test-replication.ts";
 import { DEFAULT_BACKUP_RETENTION } from "../config/settings/backup-settings.ts";

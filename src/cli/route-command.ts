@@ -181,7 +181,7 @@ async function assertStateNotMissing(
 ): Promise<void> {
   if (!/^(?:up|start|restart|upgrade)\b/.test(usage) || existsSync(join(topology.stateDir, "cluster.json")))
     return;
-  const { assertNoLocalBackupsLeftBehind } = await import("../features/recovery/local-site.ts");
+  const { assertNoLocalBackupsLeftBehind } = await import("../features/stored-backups/local-site.ts");
   await assertNoLocalBackupsLeftBehind(invocation, topology);
 }
 

@@ -1,7 +1,7 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
-import { parseBackupList, type BackupList } from "../features/backup/catalog/backup-coverage.ts";
-import { readSafetyCopyCatalog, type SafetyCopyCatalog } from "../features/safety-copies/copy-catalog.ts";
+import { parseBackupList, type BackupList } from "../data/catalog/backup-coverage.ts";
+import { readSafetyCopyCatalog, type SafetyCopyCatalog } from "../data/copies/copy-catalog.ts";
 import type { Context } from "../engine/context.ts";
 import {
   ClientRejectionTracker,

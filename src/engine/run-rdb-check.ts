@@ -48,3 +48,18 @@ export function parseRdbCheckResult(output: string): RdbCheckResult | null {
   if (forged.length > 0 || /^\[offset /m.test(summary) || expiredKeys === undefined) return null;
   return { endOffset: Number(endOffset), expiredKeys: Number(expiredKeys) };
 }
+
+/**
+ * Returns the RDB file's creation time from `redis-check-rdb` output (Unix time in ms, with a resolution of
+ * one second), or null.
+ */
+export function parseRdbCreationTime(output: string): number | null {
+  const value = /AUX FIELD ctime = '(\d+)'/.exec(output)?.[1];
+  return value === undefined ? null : Number(value) * 1000;
+}
+
+/** Returns the source's replication offset in bytes from `redis-check-rdb` output, or null. */
+export function parseRdbReplicationOffset(output: string): number | null {
+  const value = /AUX FIELD repl-offset = '(\d+)'/.exec(output)?.[1];
+  return value === undefined ? null : Number(value);
+}

@@ -3,7 +3,7 @@ import { pollUntil } from "../base/clock.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import { advise, vedette } from "../base/remedy.ts";
 import { getDirectiveValue, type NodeId } from "../config/topology.ts";
-import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../redis/aof-format.ts";
+import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../redis/aof-manifest.ts";
 import { queryInfo } from "../redis/connection.ts";
 import { getPersistenceInfo } from "../redis/info.ts";
 import { withNodeConnection, type ObservingContext } from "./context.ts";

@@ -2,7 +2,7 @@ import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
 import { createClearScreenSequence, createColors, sanitizeOutput } from "./colors.ts";
 import { alignRight, renderTable } from "./table.ts";
-import { escapeControlChars } from "./text-format.ts";
+import { escapeControlChars } from "../base/untrusted-names.ts";
 
 const { red, green, bold, dim } = createColors(true);
 

@@ -1,3 +1,5 @@
+import { toUnicodeEscape } from "../base/untrusted-names.ts";
+
 let trustMarker: string | null = null;
 
 /**
@@ -44,17 +46,6 @@ export function sanitizeOutput(text: string): string {
       return match === "\n" || match === "\t" ? match : toUnicodeEscape(match);
     },
   );
-}
-
-/**
- * Returns the `\uXXXX` escape of a character. This is JSON syntax, so escaped JSON output still parses to the
- * same value.
- */
-export function toUnicodeEscape(character: string): string {
-  return character
-    .split("")
-    .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`)
-    .join("");
 }
 
 type Colorize = (text: string) => string;

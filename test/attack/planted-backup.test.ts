@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, it } from "vitest";
-import type { BackupManifest } from "../../src/features/backup/backup-manifest.ts";
+import type { BackupManifest } from "../../src/data/catalog/backup-manifest.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { getConnectTarget, type RedisNode } from "../../src/config/topology.ts";
 import { runVedetteInProcess } from "../support/cli.ts";

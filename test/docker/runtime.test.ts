@@ -17,7 +17,7 @@ import { LiveCluster, LONG_DOWN_AFTER_YAML, reserveTestPorts } from "../support/
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 import { listOpenIncidents } from "../../src/cluster/incident.ts";
-import { listSafetyCopies } from "../../src/features/safety-copies/stored-copies.ts";
+import { listSafetyCopies } from "../../src/data/copies/stored-copies.ts";
 import { prepareEncryptedArchive, undoBadWrites } from "../support/undo-scenario.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 

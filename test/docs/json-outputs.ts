@@ -15,20 +15,20 @@ import type {
   StatusJson,
 } from "../../src/cluster/status-json.ts";
 import type { SwitchoverScheduleJson } from "../../src/cluster/switchover-schedule.ts";
-import type { promoteOperation } from "../../src/features/standby/promote.ts";
+import type { promoteOperation, PromotionResult } from "../../src/features/standby/promote.ts";
 import type { Operation } from "../../src/engine/operation.ts";
 import type { adoptOperation } from "../../src/features/adopt/adopt.ts";
 import type { commitRotationOrRevocationOperation } from "../../src/features/adopt/revoke-access.ts";
-import type { ArchiveJson } from "../../src/features/archive/archive-origins.ts";
+import type { ArchiveJson } from "../../src/data/archive/format/archive-origins.ts";
 import type { ArchiveRunJson } from "../../src/features/archive/backup-archive-command.ts";
 import type { ScheduledBackupJson } from "../../src/features/backup/backup-command.ts";
-import type { BackupManifest, BackupSummaryJson } from "../../src/features/backup/backup-manifest.ts";
-import type { ForeignBackupsJson } from "../../src/features/backup/catalog/backup-ownership.ts";
-import type { deleteBackupsOperation } from "../../src/features/backup/catalog/delete-backups.ts";
+import type { BackupManifest, BackupSummaryJson } from "../../src/data/catalog/backup-manifest.ts";
+import type { ForeignBackupsJson } from "../../src/data/catalog/backup-ownership.ts";
+import type { deleteBackupsOperation } from "../../src/features/backup/retention/delete-backups.ts";
 import type {
   RetentionJson,
   pruneBackupsOperation,
-} from "../../src/features/backup/catalog/prune-backups.ts";
+} from "../../src/features/backup/retention/prune-backups.ts";
 import type { EffectiveConfigJson } from "../../src/features/configuration/config-show-command.ts";
 import type { InitJson } from "../../src/features/configuration/init-command.ts";
 import type { ValidationJson } from "../../src/features/configuration/validate-command.ts";
@@ -83,20 +83,19 @@ import type { LostWritesJson } from "../../src/features/lost-writes/stored-comma
 import type { AlertDeliveriesJson } from "../../src/features/monitoring/alert-deliveries.ts";
 import type { AlertsJson } from "../../src/features/monitoring/prometheus-api.ts";
 import type { SlowlogLineJson } from "../../src/features/monitoring/slow-watch.ts";
-import type { importBackupsOperation } from "../../src/features/recovery/import-backups.ts";
-import type { BackupCatalogJson, BackupListJson } from "../../src/features/recovery/list-command.ts";
-import type { RestoreTestOutputJson } from "../../src/features/recovery/test-restore-command.ts";
+import type { importBackupsOperation } from "../../src/features/stored-backups/import-backups.ts";
+import type { BackupCatalogJson, BackupListJson } from "../../src/features/stored-backups/list-command.ts";
+import type { RestoreTestOutputJson } from "../../src/features/stored-backups/test-restore-command.ts";
 import type { TopJson } from "../../src/features/resource-usage/top-report.ts";
-import type { PromotionResult } from "../../src/features/standby/promote.ts";
 import type {
   commitRestoreOperation,
   rollBackRestoreOperation,
 } from "../../src/features/restore/finish-restore.ts";
-import type { PrefixCount } from "../../src/features/restore/keys/key-prefixes.ts";
-import type { SavedValues } from "../../src/features/restore/keys/replaced-values.ts";
+import type { PrefixCount } from "../../src/data/keys/key-prefixes.ts";
+import type { SavedValues } from "../../src/data/keys/replaced-values.ts";
 import type { restoreKeysOperation } from "../../src/features/restore/keys/restore-keys.ts";
 import type { restoreOperation } from "../../src/features/restore/restore.ts";
-import type { SafetyCopyJson } from "../../src/features/safety-copies/copy-state.ts";
+import type { SafetyCopyJson } from "../../src/data/copies/copy-state.ts";
 import type { AclJson } from "../../src/features/security/acl-command.ts";
 import type { renewCertificatesOperation } from "../../src/features/security/certificate-operations.ts";
 import type { CertificatesJson } from "../../src/features/security/certs-command.ts";

@@ -1,4 +1,4 @@
-import type { BackupManifest } from "../../src/features/backup/backup-manifest.ts";
+import type { BackupManifest } from "../../src/data/catalog/backup-manifest.ts";
 
 /** Returns the manifest of a verified backup that contains one key, with optional overrides. */
 export function createManifestFixture(id: string, overrides: Partial<BackupManifest> = {}): BackupManifest {

@@ -20,7 +20,7 @@ import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import type { Topology } from "../../src/config/topology.ts";
 import type { ConsolePageModel } from "../../src/console/cluster-watcher.ts";
 import { createConsoleApp } from "../../src/console/console-app.ts";
-import type { CatalogedCopy } from "../../src/features/safety-copies/copy-catalog.ts";
+import type { CatalogedCopy } from "../../src/data/copies/copy-catalog.ts";
 import type { ReconstructedFailover } from "../../src/features/history/failover-history.ts";
 import { createMetricGraph, GRAPH_TITLES } from "../../src/features/monitoring/metric-graphs.ts";
 import { buildDefaultCluster, FIXTURE_NOW } from "./cluster-builder.ts";

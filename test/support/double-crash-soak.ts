@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import type { ReceivedSentinelEvent } from "../../src/features/history/sentinel-subscription.ts";
+import type { ReceivedSentinelEvent } from "../../src/engine/sentinel-subscription.ts";
 import { MasterAddressPoller } from "../../src/features/drills/drill-observer.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { LiveCluster, THREE_REPLICAS_YAML } from "./live-cluster.ts";

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { resumeFrozenMaster } from "../../src/features/drills/revert-fault.ts";
 import { systemClock } from "../../src/base/clock.ts";
 import { MasterAddressPoller } from "../../src/features/drills/drill-observer.ts";
-import type { ReceivedSentinelEvent } from "../../src/features/history/sentinel-subscription.ts";
+import type { ReceivedSentinelEvent } from "../../src/engine/sentinel-subscription.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
 import type { NodeId, RedisNode } from "../../src/config/topology.ts";
 import { LiveCluster } from "./live-cluster.ts";

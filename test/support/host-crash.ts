@@ -5,7 +5,7 @@ import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import type { Finding } from "../../src/cluster/finding.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { requireNode } from "../../src/engine/context.ts";
-import { listSafetyCopies, type StoredSafetyCopy } from "../../src/features/safety-copies/stored-copies.ts";
+import { listSafetyCopies, type StoredSafetyCopy } from "../../src/data/copies/stored-copies.ts";
 import { stopNode } from "../../src/features/lifecycle/node-operations.ts";
 import { runVedetteInProcess } from "./cli.ts";
 import { LiveCluster } from "./live-cluster.ts";

@@ -20,7 +20,7 @@ import { waitFor, WaitTimeoutError } from "./wait-timeout.ts";
 import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { formatLogTail } from "../../src/runtimes/local/process-launcher.ts";
-import { holdsFilesOf } from "../../src/features/safety-copies/stored-copies.ts";
+import { holdsFilesOf } from "../../src/data/copies/stored-copies.ts";
 import { withoutDefaultBackups } from "./backup-yaml.ts";
 import { copyClusterLogs } from "./kept-logs.ts";
 

@@ -1,8 +1,5 @@
 import type { Context } from "../../src/engine/context.ts";
-import {
-  subscribeToSentinel,
-  type ReceivedSentinelEvent,
-} from "../../src/features/history/sentinel-subscription.ts";
+import { subscribeToSentinel, type ReceivedSentinelEvent } from "../../src/engine/sentinel-subscription.ts";
 import { getSentinelMajority } from "../../src/config/topology.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 

@@ -79,7 +79,7 @@ import { planOldCaTrust } from "./old-ca-trust.ts";
 import { preflightTls } from "./tls-preflight.ts";
 import { runTrialLoad } from "./trial-load.ts";
 import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey-decision.ts";
-import { sumKeyCounts } from "../backup/backup-manifest.ts";
+import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 
 export interface AdoptRequest {

@@ -3,7 +3,7 @@ import type { OperationRefusal } from "../../cluster/cluster-view.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { usesBridgeNetwork, findNodeByAddress, type Topology } from "../../config/topology.ts";
 import { isLoopback } from "../../config/names-and-addresses.ts";
-import { sumKeyCounts } from "../backup/backup-manifest.ts";
+import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
 
 /** The status of the external master, as the server reports it. */
 export interface ExternalMasterStatus {

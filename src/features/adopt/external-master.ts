@@ -29,7 +29,7 @@ import {
   listUsersToGrant,
 } from "./access-grants.ts";
 import { formatHostPort, type ExternalMasterStatus } from "./adoption-preconditions.ts";
-import { sumKeyCounts } from "../backup/backup-manifest.ts";
+import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
 
 /** The operator's login on the external master. */
 export type ExternalLogin = Pick<ConnectionCredentials, "username" | "password">;

@@ -8,15 +8,15 @@ import type { Address } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { readRdbFromServer } from "../../redis/rdb-transfer.ts";
 import { withUnlockedTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
-import { ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-stream.ts";
-import { getUsableLocalBytes } from "../backup/free-space.ts";
-import { SCRATCH_DATABASE_COUNT } from "../restore/fetch-restore-rdb.ts";
+import { ChecksumStream, pipeWithCleanup } from "../../data/store/encoding/checksum-stream.ts";
+import { getUsableLocalBytes } from "../../data/store/free-space.ts";
+import { SCRATCH_DATABASE_COUNT } from "../../data/scratch/load-settings.ts";
 import {
   DataLoadRejectedError,
   IncompatibleSettingsError,
   withScratchServer,
-} from "../backup/verification/scratch-server.ts";
-import { InsufficientMemoryError } from "../backup/verification/scratch-memory.ts";
+} from "../../data/scratch/scratch-server.ts";
+import { InsufficientMemoryError } from "../../data/scratch/scratch-memory.ts";
 import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey-decision.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import type { ExternalMasterCredentials } from "./external-master.ts";

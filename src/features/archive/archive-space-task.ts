@@ -4,7 +4,7 @@ import { isArchiveLate } from "../../cluster/checks/backup-checks.ts";
 import type { Context } from "../../engine/context.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import { ARCHIVE_SPACE_RECORD } from "../../state/state-records.ts";
-import { isLowOnSpace } from "./held-files.ts";
+import { isLowOnSpace } from "../../data/archive/write/held-files.ts";
 
 /** The interval between listings, in ms. Listing runs a command in each container. */
 const LIST_INTERVAL_MS = 5_000;

@@ -7,17 +7,17 @@ import type { Context } from "../../engine/context.ts";
 import { ErrorDeduplicator } from "../../engine/supervisor-task.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import type { BackupStore } from "../backup/store/backup-store.ts";
-import { openBackupStore } from "../backup/store/open-store.ts";
-import { loadBackupOwnerIdentity } from "../backup/catalog/backup-ownership.ts";
-import { toLowPriorityContext } from "../backup/open-backups.ts";
+import type { BackupStore } from "../../data/store/backup-store.ts";
+import { openBackupStore } from "../../data/store/open-store.ts";
+import { loadBackupOwnerIdentity } from "../../data/catalog/backup-ownership.ts";
+import { toLowPriorityContext } from "../../terminal/recovery/open-backups.ts";
 import { openContext } from "../../terminal/open-context.ts";
-import { StoreFullError } from "../backup/store/store-space.ts";
-import { archiveAof } from "./archive-aof.ts";
-import { withArchiveLock } from "./archive-run.ts";
-import { deleteExpiredChains, recordArchiveGaps } from "./archive-upkeep.ts";
-import { readAofChainCatalog } from "./chain-store.ts";
-import { checkArchive, recordArchiveDamage } from "./check-archive.ts";
+import { StoreFullError } from "../../data/store/store-space.ts";
+import { archiveAof } from "../../data/archive/write/archive-aof.ts";
+import { withArchiveLock } from "../../data/archive/write/archive-run.ts";
+import { deleteExpiredChains, recordArchiveGaps } from "../../data/archive/write/archive-upkeep.ts";
+import { readAofChainCatalog } from "../../data/archive/format/chain-store.ts";
+import { checkArchive, recordArchiveDamage } from "../../data/archive/check/check-archive.ts";
 
 /** The newest chain is checked more often than the others, because the nodes may still have the files to replace it. */
 const CHECK_INTERVALS_MS = { newest: HOUR_MS / 6, all: (3 * HOUR_MS) / 4 };

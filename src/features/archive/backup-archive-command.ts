@@ -1,19 +1,19 @@
 import type { JsonHeader } from "../../base/json-header.ts";
-import { StoreFullError } from "../backup/store/store-space.ts";
-import { deleteExpiredChains } from "./archive-upkeep.ts";
+import { StoreFullError } from "../../data/store/store-space.ts";
+import { deleteExpiredChains } from "../../data/archive/write/archive-upkeep.ts";
 import { runArchiveWorker } from "./archive-worker.ts";
-import { archiveAof } from "./archive-aof.ts";
-import { archiveAofToOtherStore } from "./archive-to-other-store.ts";
-import { archiveLastWrites } from "./archive-last-writes.ts";
+import { archiveAof } from "../../data/archive/write/archive-aof.ts";
+import { archiveAofToOtherStore } from "../../data/archive/write/archive-to-other-store.ts";
+import { archiveLastWrites } from "../../data/archive/write/archive-last-writes.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";
-import { toWindowJson } from "./archive-chain.ts";
+import { toWindowJson } from "../../data/archive/format/archive-chain.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import { archiveBeforeScaleDown } from "../lifecycle/archive-before-stop.ts";
-import { openLowPriorityBackupContext } from "../backup/open-backups.ts";
+import { openLowPriorityBackupContext } from "../../terminal/recovery/open-backups.ts";
 import { renderAofArchiveResult } from "./render-archive.ts";
-import type { AofArchiveRunResult } from "./archive-run.ts";
+import type { AofArchiveRunResult } from "../../data/archive/write/archive-run.ts";
 
 /** The output of `vedette backup archive --json`. */
 export interface ArchiveRunJson extends JsonHeader, Omit<AofArchiveRunResult, "from" | "until" | "spans"> {

@@ -1,11 +1,15 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import type { AofArchiveRunResult } from "./archive-run.ts";
-import { getAofChainBytes, formatWindow, type ArchiveChain } from "./archive-chain.ts";
-import { formatLabeledWindow, listLabeledWindows } from "./archive-origins.ts";
-import type { BackupOwnerIdentity } from "../backup/catalog/backup-ownership.ts";
-import type { ArchiveSummary } from "./archive-summary.ts";
-import type { ArchiveCheck } from "./check-archive.ts";
+import type { AofArchiveRunResult } from "../../data/archive/write/archive-run.ts";
+import {
+  getAofChainBytes,
+  formatWindow,
+  type ArchiveChain,
+} from "../../data/archive/format/archive-chain.ts";
+import { formatLabeledWindow, listLabeledWindows } from "../../data/archive/format/archive-origins.ts";
+import type { BackupOwnerIdentity } from "../../data/catalog/backup-ownership.ts";
+import type { ArchiveSummary } from "../../data/archive/format/archive-summary.ts";
+import type { ArchiveCheck } from "../../data/archive/check/check-archive.ts";
 import { DAY_MS, formatBytes, formatDuration, pluralize } from "../../base/units.ts";
 
 /**

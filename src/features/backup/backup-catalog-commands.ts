@@ -4,33 +4,33 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
 import { isInsideDir } from "../../state/state-marker.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
-import { readBackupCatalog, findBackup, includeHiddenBackup } from "./catalog/backup-catalog.ts";
-import { assertBackupsDeleted, deleteBackupsOperation } from "./catalog/delete-backups.ts";
-import { findImportKeepReason } from "./catalog/import-policy.ts";
-import { readImportEvidence } from "./catalog/store-heartbeat.ts";
+import { readBackupCatalog, findBackup, includeHiddenBackup } from "../../data/catalog/backup-catalog.ts";
+import { assertBackupsDeleted, deleteBackupsOperation } from "./retention/delete-backups.ts";
+import { findImportKeepReason } from "../../data/catalog/import-policy.ts";
+import { readImportEvidence } from "../../data/catalog/store-heartbeat.ts";
 import {
   listPrunableBackups,
   evaluateDefaultRetention,
   evaluateRetention,
-} from "./catalog/retention-policy.ts";
+} from "./retention/retention-policy.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
-import { openBackupContext } from "./open-backups.ts";
+import { openBackupContext } from "../../terminal/recovery/open-backups.ts";
 import {
   renderBackupTable,
   renderHiddenBackupsNotice,
   renderBackupManifest,
   renderRetentionTable,
 } from "./render-backups.ts";
-import { findSafetyCopy, isSafetyCopyId } from "../safety-copies/copy-catalog.ts";
+import { findSafetyCopy, isSafetyCopyId } from "../../data/copies/copy-catalog.ts";
 import { renderSafetyCopy, renderSafetyCopyTable } from "../safety-copies/render-copies.ts";
-import { toSafetyCopyJson } from "../safety-copies/copy-state.ts";
+import { toSafetyCopyJson } from "../../data/copies/copy-state.ts";
 import { pluralize } from "../../base/units.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
-import { measureSpareBytes } from "./free-space.ts";
-import { findLocationKeepReason } from "./catalog/location-policy.ts";
-import { pruneBackupsOperation, toRetentionJson } from "./catalog/prune-backups.ts";
+import { measureSpareBytes } from "../../data/store/free-space.ts";
+import { findLocationKeepReason } from "./retention/location-policy.ts";
+import { pruneBackupsOperation, toRetentionJson } from "./retention/prune-backups.ts";
 
 /** Implements `vedette backup show`: prints the manifest of a backup, or describes a safety copy. */
 export async function runBackupShowCommand({ io, args: [id = ""], options }: Invocation): Promise<number> {

@@ -8,11 +8,11 @@ import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import { ProgressBar } from "../../terminal/progress-bar.ts";
-import { hasFailedVerification, hasPassedVerification } from "./backup-manifest.ts";
+import { hasFailedVerification, hasPassedVerification } from "../../data/catalog/backup-manifest.ts";
 import { createBackup } from "./create-backup.ts";
-import { openLowPriorityBackupContext } from "./open-backups.ts";
+import { openLowPriorityBackupContext } from "../../terminal/recovery/open-backups.ts";
 import { renderBackupResult, toDisplayPath } from "./render-backups.ts";
-import { triggerScheduledBackup, recordScheduledBackupSuccess } from "./scheduled-backup.ts";
+import { triggerScheduledBackup, recordScheduledBackupSuccess } from "../../data/catalog/scheduled-backup.ts";
 
 /** The output of `vedette backup --scheduled --json`. */
 export interface ScheduledBackupJson extends JsonHeader {

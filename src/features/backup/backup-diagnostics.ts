@@ -1,10 +1,14 @@
 import type { BackupDiagnostics, BackupDiagnosticsEntry } from "../../cluster/diagnostic-data.ts";
 import { describeError } from "../../base/errors.ts";
-import { findLaterUnknownBackup, readBackupCatalog, isFutureBackup } from "./catalog/backup-catalog.ts";
-import { loadBackupOwnerIdentity } from "./catalog/backup-ownership.ts";
-import { hasPassedVerification, type BackupManifest } from "./backup-manifest.ts";
-import { getLongestScheduleInterval } from "./scheduled-backup.ts";
-import { openBackupStore } from "./store/open-store.ts";
+import {
+  findLaterUnknownBackup,
+  readBackupCatalog,
+  isFutureBackup,
+} from "../../data/catalog/backup-catalog.ts";
+import { loadBackupOwnerIdentity } from "../../data/catalog/backup-ownership.ts";
+import { hasPassedVerification, type BackupManifest } from "../../data/catalog/backup-manifest.ts";
+import { getLongestScheduleInterval } from "../../data/catalog/scheduled-backup.ts";
+import { openBackupStore } from "../../data/store/open-store.ts";
 import type { Context } from "../../engine/context.ts";
 
 /**

@@ -15,25 +15,25 @@ import {
   type StoredSnapshot,
 } from "./store-snapshot.ts";
 import type { BackupProgress } from "./rdb-snapshot.ts";
-import { getReservedBytes } from "./store/store-space.ts";
-import { noteNewBackup } from "./catalog/backup-inventory.ts";
-import { assertStorePresent } from "./catalog/missing-store.ts";
-import { releaseBackupFile } from "./catalog/unfinished-backups.ts";
-import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
-import { awaitProbation, claimStore } from "./catalog/store-writer.ts";
-import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
-import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
-import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-rdb.ts";
-import { saveCredentialsWithBackup } from "./credentials/save-credentials.ts";
-import { assertSpaceForBackup } from "./free-space.ts";
-import { waitForDefaultBackup } from "./scheduled-backup.ts";
+import { getReservedBytes } from "../../data/store/store-space.ts";
+import { noteNewBackup } from "./retention/backup-inventory.ts";
+import { assertStorePresent } from "../../data/catalog/missing-store.ts";
+import { releaseBackupFile } from "../../data/catalog/unfinished-backups.ts";
+import { pinBackupsOnKeyDrop } from "./retention/key-drop-pinning.ts";
+import { awaitProbation, claimStore } from "../../data/catalog/store-writer.ts";
+import { formatOriginName, getClusterBackupOrigin } from "../../data/catalog/backup-ownership.ts";
+import { sumKeyCounts, serializeManifest, type BackupManifest } from "../../data/catalog/backup-manifest.ts";
+import { verifyNewBackup, type NewBackupVerification } from "./verify-new-backup.ts";
+import { saveCredentialsWithBackup } from "../../data/catalog/save-credentials.ts";
+import { assertSpaceForBackup } from "../../data/store/free-space.ts";
+import { waitForDefaultBackup } from "../../data/catalog/scheduled-backup.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import {
   getRequestedBackupSourceNode,
   chooseBackupSourceNode,
   chooseIsolatedSourceNode,
-} from "./backup-source.ts";
-import type { BackupStore } from "./store/backup-store.ts";
+} from "../../data/catalog/backup-source.ts";
+import type { BackupStore } from "../../data/store/backup-store.ts";
 import { checkNoReplicaDiverged } from "../../cluster/divergence.ts";
 
 /**

@@ -12,7 +12,7 @@ import type { Context } from "../../engine/context.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import { getScheduledRunRecord } from "../../state/state-records.ts";
 import { listScheduledJobs, ScheduledJobLauncher } from "./schedule-task.ts";
-import { waitForDefaultBackup } from "./scheduled-backup.ts";
+import { waitForDefaultBackup } from "../../data/catalog/scheduled-backup.ts";
 
 const NIGHTLY = "0 2 * * *";
 const NOON = Date.parse("2026-03-10T12:00:00Z");

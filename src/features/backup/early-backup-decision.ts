@@ -2,7 +2,7 @@ import { hasElapsed } from "../../base/time-window.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { sumKeyCounts } from "./backup-manifest.ts";
+import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
 
 /** The minimum time from the start of one run to an early backup, in ms. */
 const MIN_INTERVAL_MS = 60_000;

@@ -10,14 +10,14 @@ import {
   getServerInfo,
   getStatsInfo,
   getPersistenceInfo,
-  type ParsedInfo,
 } from "../../redis/info.ts";
 import { getConnectTarget, type RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
-import { pickRandomKeys, parseKeySample, buildKeyDigestCommand } from "./verification/key-digest.ts";
-import { sumKeyCounts, type ExpectedContents, type KeyCounts, type SampledKey } from "./backup-manifest.ts";
+import { pickRandomKeys, parseKeySample, buildKeyDigestCommand } from "../../data/scratch/key-digest.ts";
+import { sumKeyCounts, type ExpectedContents, type SampledKey } from "../../data/catalog/backup-manifest.ts";
 import { pollIndefinitely } from "../../base/clock.ts";
 import { refuseDivergedReplica } from "../../cluster/divergence.ts";
+import { getReplicationOffset, parseKeyCounts } from "../../data/catalog/key-counts.ts";
 
 /** How long to wait for a reply from the source node, in ms. The save itself has no time limit. */
 const REPLY_TIMEOUT_MS = 15_000;
@@ -188,34 +188,6 @@ async function tryStartSave(
     time: ctx.clock.now(),
     version: getServerInfo(info).version,
     memoryBytes: getMemoryInfo(info).usedBytes ?? 0,
-  };
-}
-
-/**
- * Returns a server's replication offset in bytes. A server that has loaded an RDB file as a replica has the
- * offset of that file's source.
- *
- * Returns null for a master that has had no replica since it started: it does not track the offset, and its
- * RDB file has none (rdb.c, rdbPopulateSaveInfo).
- */
-export function getReplicationOffset(info: ParsedInfo): number | null {
-  const { replicaOffset, masterOffset } = getReplicationInfo(info);
-  if (replicaOffset !== null) return replicaOffset;
-  return info.get("replication")?.get("repl_backlog_active") === "0" ? null : masterOffset;
-}
-
-/**
- * Parses the keyspace section of `INFO` (`db0:keys=5,expires=2,…`). Redis counts hashes with field TTLs as
- * `subexpiry`, Valkey as `keys_with_volatile_items`.
- */
-export function parseKeyCounts(info: ParsedInfo): KeyCounts {
-  const lines = [...(info.get("keyspace") ?? new Map<string, string>())];
-  const readCounts = (field: RegExp) =>
-    Object.fromEntries(lines.map(([db, text]) => [db, Number(field.exec(text)?.[1] ?? 0)]));
-  return {
-    keys: getKeyspaceInfo(info),
-    expires: readCounts(/,expires=(\d+)/),
-    hashesWithFieldTtls: readCounts(/,(?:subexpiry|keys_with_volatile_items)=(\d+)/),
   };
 }
 

@@ -3,15 +3,15 @@ import { formatDisplayPath } from "../../config/load-topology.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
-import type { UnreadableManifest } from "./catalog/read-manifests.ts";
-import type { ForeignBackupGroup } from "./catalog/backup-ownership.ts";
-import type { BackupKeepReasons } from "./catalog/retention-policy.ts";
-import { sumKeyCounts, type BackupManifest } from "./backup-manifest.ts";
-import { formatBytes, pluralize } from "../../base/units.ts";
+import type { UnreadableManifest } from "../../data/catalog/read-manifests.ts";
+import type { ForeignBackupGroup } from "../../data/catalog/backup-ownership.ts";
+import type { BackupKeepReasons } from "./retention/retention-policy.ts";
+import { sumKeyCounts, type BackupManifest } from "../../data/catalog/backup-manifest.ts";
+import { formatBytes, pluralize, formatAge } from "../../base/units.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
-import { formatAge, formatTotalKeys } from "../../terminal/text-format.ts";
-import { isPinnedByKeyDrop } from "./catalog/key-drop-decision.ts";
+import { formatTotalKeys } from "../../terminal/text-format.ts";
+import { isPinnedByKeyDrop } from "../../data/catalog/key-drop-decision.ts";
 
 /**
  * Renders the result of `vedette backup`: the backup's location, contents and verification result.

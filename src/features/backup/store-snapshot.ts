@@ -1,21 +1,21 @@
 import { rm } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { formatOriginName } from "./catalog/backup-ownership.ts";
-import { claimBackupFile, releaseBackupFile } from "./catalog/unfinished-backups.ts";
-import { formatTimestampedId, type BackupManifest } from "./backup-manifest.ts";
-import { ChecksumStream, pipeWithCleanup } from "./encoding/checksum-stream.ts";
+import { formatOriginName } from "../../data/catalog/backup-ownership.ts";
+import { claimBackupFile, releaseBackupFile } from "../../data/catalog/unfinished-backups.ts";
+import { formatTimestampedId, type BackupManifest } from "../../data/catalog/backup-manifest.ts";
+import { ChecksumStream, pipeWithCleanup } from "../../data/store/encoding/checksum-stream.ts";
 import {
   isCompressedOrEncrypted,
   encodeBackupStream,
   getEncodingSuffix,
-} from "./encoding/backup-encoding.ts";
-import { isStoreNameTaken, type BackupStore } from "./store/backup-store.ts";
+} from "../../data/store/encoding/backup-encoding.ts";
+import { isStoreNameTaken, type BackupStore } from "../../data/store/backup-store.ts";
 import { startBackgroundSave, type RdbSnapshotMetadata, type BackgroundSaveRequest } from "./rdb-snapshot.ts";
 import { getTaskHardLinkDir } from "../../runtimes/interface/node-data.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import type { BackupOrigin } from "../../state/backup-origin.ts";
-import type { BackupSourceNode } from "./backup-source.ts";
+import type { BackupSourceNode } from "../../data/catalog/backup-source.ts";
 
 export interface BackupRequest {
   store: BackupStore;

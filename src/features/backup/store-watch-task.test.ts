@@ -21,9 +21,9 @@ import { createContext } from "../../engine/context.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
 import { BACKUP_INVENTORY_RECORD } from "../../state/state-records.ts";
-import { noteNewBackup } from "./catalog/backup-inventory.ts";
-import { deleteBackups } from "./catalog/delete-backups.ts";
-import { DirectoryBackupStore } from "./store/directory-store.ts";
+import { noteNewBackup } from "./retention/backup-inventory.ts";
+import { deleteBackups } from "./retention/delete-backups.ts";
+import { DirectoryBackupStore } from "../../data/store/directory-store.ts";
 import { BackupStoreWatcher } from "./store-watch-task.ts";
 
 const ORIGIN = { id: "own", host: "db-1", directory: "/srv/shop", hasOwnHistory: true };

@@ -7,7 +7,7 @@ import type { Context } from "../../engine/context.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import { recordIncident } from "../../state/incident-record.ts";
 import { BACKUP_INVENTORY_RECORD } from "../../state/state-records.ts";
-import { parseBackupManifest } from "./backup-manifest.ts";
+import { parseBackupManifest } from "../../data/catalog/backup-manifest.ts";
 import {
   applyInventoryCheck,
   listMissingBackups,
@@ -15,14 +15,14 @@ import {
   MAX_INVENTORY_SIZE,
   selectInventory,
   toMissingBackupsIncident,
-} from "./catalog/inventory-decision.ts";
-import { isStoreMissing } from "./catalog/missing-store.ts";
-import { readManifests } from "./catalog/read-manifests.ts";
-import { HEARTBEAT_INTERVAL_MS, writeStoreHeartbeat } from "./catalog/store-heartbeat.ts";
-import { MAX_MANIFEST_BYTES, type BackupStore } from "./store/backup-store.ts";
-import { openBackupStore } from "./store/open-store.ts";
+} from "../../data/catalog/inventory-decision.ts";
+import { isStoreMissing } from "../../data/catalog/missing-store.ts";
+import { readManifests } from "../../data/catalog/read-manifests.ts";
+import { HEARTBEAT_INTERVAL_MS, writeStoreHeartbeat } from "../../data/catalog/store-heartbeat.ts";
+import { MAX_MANIFEST_BYTES, type BackupStore } from "../../data/store/backup-store.ts";
+import { openBackupStore } from "../../data/store/open-store.ts";
 import { getReplacement } from "../../cluster/takeover-status.ts";
-import { claimStore } from "./catalog/store-writer.ts";
+import { claimStore } from "../../data/catalog/store-writer.ts";
 
 /**
  * A supervisor task that keeps the cluster's heartbeat in the backup store, and reports backups that have vanished from it. It

@@ -6,13 +6,14 @@ import {
   serializeManifest,
   type BackupManifest,
   type BackupVerification,
-} from "./backup-manifest.ts";
-import { waitForDefaultBackup } from "./scheduled-backup.ts";
-import { isStoreOutage, type BackupStore } from "./store/backup-store.ts";
+} from "../../data/catalog/backup-manifest.ts";
+import { waitForDefaultBackup } from "../../data/catalog/scheduled-backup.ts";
+import { isStoreOutage, type BackupStore } from "../../data/store/backup-store.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
-import { DamagedBackupError, fetchRdb, type FetchRdbRequest } from "./verification/fetch-rdb.ts";
-import { verifyRdb } from "./verification/verify-rdb.ts";
-import { createMissingAgeIdentityError } from "./encoding/backup-encoding.ts";
+import { DamagedBackupError } from "../../data/store/checked-download.ts";
+import { fetchRdb, type FetchRdbRequest } from "../../data/catalog/fetch-rdb.ts";
+import { verifyRdb } from "../../data/scratch/verify-rdb.ts";
+import { createMissingAgeIdentityError } from "../../data/store/encoding/backup-encoding.ts";
 
 export interface VerifyBackupsRequest {
   store: BackupStore;

@@ -9,7 +9,7 @@ import { createSilentIo } from "../../../test/support/cli.ts";
 import { createCertificateAuthority, issueCertificate } from "../../certificates/certificate-authority.ts";
 import { loadTopology } from "../../config/load-topology.ts";
 import { readPassword } from "../../runtimes/control-plane/secrets/password-source.ts";
-import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
+import { readAgeIdentities } from "../../data/store/encoding/backup-encoding.ts";
 import { runValidateCommand } from "./validate-command.ts";
 
 type Files = Record<string, string | Buffer>;

@@ -21,7 +21,7 @@ import {
   isEventForCluster,
   SentinelSubscription,
   type ReceivedSentinelEvent,
-} from "../history/sentinel-subscription.ts";
+} from "../../engine/sentinel-subscription.ts";
 import type { SwitchMasterEvent } from "./drill-metrics.ts";
 import type { DrillEvent, DrillClientRouting } from "./drill-results.ts";
 import { DrillWorkload } from "./drill-workload.ts";

@@ -5,7 +5,7 @@ import { getMinReplicasToWrite } from "../../config/settings/durability.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { assertManagedCluster } from "../../engine/preconditions.ts";
 import type { Context } from "../../engine/context.ts";
-import { fetchSentinelVoterIds } from "../history/sentinel-subscription.ts";
+import { fetchSentinelVoterIds } from "../../engine/sentinel-subscription.ts";
 import type { ConfirmationPrompt, Operation } from "../../engine/operation.ts";
 import {
   findScenarioSkipReason,

@@ -1,6 +1,6 @@
 import type { Address } from "../../cluster/snapshot.ts";
 import { isSameAddress } from "../../config/names-and-addresses.ts";
-import type { ReceivedSentinelEvent } from "../history/sentinel-subscription.ts";
+import type { ReceivedSentinelEvent } from "../../engine/sentinel-subscription.ts";
 import type { AcknowledgedWrite } from "./drill-writer.ts";
 
 /**

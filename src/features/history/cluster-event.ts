@@ -4,7 +4,7 @@ import type { HistoryEvent } from "../../state/history-file.ts";
 import type { LogLine } from "../../runtimes/shared/logs/log-lines.ts";
 import { toHistoryEventJson, type HistoryEventJson } from "./history-entries.ts";
 import { parseSentinelLogEvent } from "./failover-logs.ts";
-import { isEventForCluster } from "./sentinel-subscription.ts";
+import { isEventForCluster } from "../../engine/sentinel-subscription.ts";
 
 /** An event that `vedette history --events` reports. `time` is a Unix timestamp in ms. */
 export type ClusterEvent = { time: number } & (

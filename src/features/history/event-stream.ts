@@ -14,7 +14,7 @@ import {
   isEventForCluster,
   SentinelSubscription,
   type ReceivedSentinelEvent,
-} from "./sentinel-subscription.ts";
+} from "../../engine/sentinel-subscription.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 const FLUSH_INTERVAL_MS = 50;

@@ -9,7 +9,8 @@ import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
 import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { renderTable, wrapText, TERMINAL_WIDTH } from "../../terminal/table.ts";
-import { escapeControlChars, formatPreciseTimestamp } from "../../terminal/text-format.ts";
+import { formatPreciseTimestamp } from "../../terminal/text-format.ts";
+import { escapeControlChars } from "../../base/untrusted-names.ts";
 import { getAvailabilityPeriods, type AvailabilityPeriods } from "./availability-periods.ts";
 import { formatEventJson, type ClusterEvent } from "./cluster-event.ts";
 import { ClusterEventStream } from "./event-stream.ts";
@@ -28,10 +29,10 @@ import {
   type HistoryEntry,
 } from "./history-entries.ts";
 import { parseHistoryRange } from "./history-range.ts";
-import { dropSupersededProgress } from "./operation-progress.ts";
+import { dropSupersededProgress } from "../../engine/operation-progress.ts";
 import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
 import { createEventFormatter, createEventNoiseFilter } from "./render-events.ts";
-import { fetchSentinelVoterIds } from "./sentinel-subscription.ts";
+import { fetchSentinelVoterIds } from "../../engine/sentinel-subscription.ts";
 import { warnAboutUnreachableHosts } from "../../engine/unreachable-hosts.ts";
 import { describeAvailabilityTotals, sumAvailability } from "./write-gaps.ts";
 import { runIncidentsCommand } from "../incidents/incidents-command.ts";

@@ -10,7 +10,7 @@ import {
   listPlannedOutages,
   type AvailabilityPeriods,
 } from "./availability-periods.ts";
-import { dropSupersededProgress } from "./operation-progress.ts";
+import { dropSupersededProgress } from "../../engine/operation-progress.ts";
 import { formatSpanDuration, toAvailabilityJson, type AvailabilityJson } from "./write-gaps.ts";
 
 /**

@@ -4,7 +4,7 @@ import { assertFileMatchesCluster, listProtections } from "../../cluster/protect
 import type { Operation } from "../../engine/operation.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
-import { recordClusterDeletion } from "../recovery/left-behind-backups.ts";
+import { recordClusterDeletion } from "../stored-backups/left-behind-backups.ts";
 import { findDeployedRevision } from "./deployment-revision.ts";
 import type { InspectedHost } from "./host-facts.ts";
 import {

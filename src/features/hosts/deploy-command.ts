@@ -68,7 +68,7 @@ import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { listAutomaticRebootWarnings } from "../../cluster/automatic-reboots.ts";
 import { findConfiguredMemoryShortage } from "../../cluster/host-memory.ts";
 import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/additional-passwords.ts";
-import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
+import type { ClusterCredentials } from "../../data/catalog/credentials-format.ts";
 import { runUpOnHostWithCredentials } from "./send-credentials.ts";
 import { readClusterId } from "./host-state-files.ts";
 import { checkStandbyConversion } from "./standby-conversion.ts";

@@ -7,7 +7,7 @@ import { createTestDeployment } from "../../../test/support/host-facts.ts";
 import { createLocalHostReader } from "../../../test/support/hosts-reader.ts";
 import { expectVedetteError } from "../../../test/support/s3-fixtures.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
-import { recordClusterDeletion } from "../recovery/left-behind-backups.ts";
+import { recordClusterDeletion } from "../stored-backups/left-behind-backups.ts";
 import { assertNoHostBackupsLeftBehind, getHostsSite } from "./hosts-site.ts";
 
 it("refuses a first deployment to hosts with the backups of a cluster that was not deleted", async () => {

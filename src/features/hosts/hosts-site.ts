@@ -1,13 +1,13 @@
 import { getBackupDir, type Topology } from "../../config/topology.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
-import { getFileStem, isValidStoreFileName } from "../backup/store/backup-store.ts";
+import { getFileStem, isValidStoreFileName } from "../../data/store/backup-store.ts";
 import {
   assertNoBackupsLeftBehind,
   STORE_TIMEOUT,
   type ClusterSite,
   type SiteStore,
-} from "../recovery/left-behind-backups.ts";
+} from "../stored-backups/left-behind-backups.ts";
 import { runOnAllHosts } from "./host-script.ts";
 import { AS_HOST_USER, readClusterId, readOptionalHostFile, type HostReader } from "./host-state-files.ts";
 import { openStoreFromWorkstation } from "./s3-credentials-check.ts";

@@ -10,8 +10,8 @@ import {
   readClusterOnHosts,
   stripCredentialsOptions,
 } from "./send-credentials.ts";
-import { loadRequestedCredentials } from "../backup/credentials/load-credentials.ts";
-import { prepareSuppliedPasswords } from "../backup/credentials/up-credentials-command.ts";
+import { loadRequestedCredentials } from "../credentials/load-credentials.ts";
+import { prepareSuppliedPasswords } from "../credentials/up-credentials-command.ts";
 import { runUpgradeToTargetCommand } from "./upgrade-target-command.ts";
 
 /** Runs a command on one host, and transfers the files that it names. */

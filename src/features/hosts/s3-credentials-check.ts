@@ -4,9 +4,9 @@ import { advise, listAdvice, setting, shell, vedette } from "../../base/remedy.t
 import type { S3Settings } from "../../config/s3-url.ts";
 import type { Topology } from "../../config/topology.ts";
 import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
-import type { BackupStore } from "../backup/store/backup-store.ts";
-import { openS3Store } from "../backup/store/open-store.ts";
-import { isS3Rejection } from "../backup/store/s3/s3-errors.ts";
+import type { BackupStore } from "../../data/store/backup-store.ts";
+import { openS3Store } from "../../data/store/open-store.ts";
+import { isS3Rejection } from "../../data/store/s3/s3-errors.ts";
 import { readStandbyRecords } from "./host-state-files.ts";
 import type { Preflight } from "./preflight.ts";
 

@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { replaceOptions } from "../../terminal/command-line.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
-import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
-import { assertNoOtherCredentials } from "../backup/credentials/up-credentials-command.ts";
+import type { ClusterCredentials } from "../../data/catalog/credentials-format.ts";
+import { assertNoOtherCredentials } from "../credentials/up-credentials-command.ts";
 import type { ExistingCluster } from "../lifecycle/existing-cluster.ts";
 import { listDeployedProtections } from "./clean-hosts.ts";
 import { connectToHosts, createHostProblemsError, inspectHost, openHostSessions } from "./host-inspection.ts";

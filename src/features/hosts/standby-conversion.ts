@@ -1,7 +1,7 @@
 import { createRefusalError } from "../../base/errors.ts";
 import { advise, setting, vedette } from "../../base/remedy.ts";
 import type { Topology } from "../../config/topology.ts";
-import { formatOriginName } from "../backup/catalog/backup-ownership.ts";
+import { formatOriginName } from "../../data/catalog/backup-ownership.ts";
 
 // A host refuses and asks too, but only after it has received the new file and the private key.
 

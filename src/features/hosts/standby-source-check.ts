@@ -1,6 +1,6 @@
 import { describeError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
-import { readAofChainCatalog } from "../archive/chain-store.ts";
+import { readAofChainCatalog } from "../../data/archive/format/chain-store.ts";
 import { selectSourceName } from "../standby/source-archive.ts";
 import { createSourceRefusal, findSourceProblem } from "../standby/source-check.ts";
 import { readClusterId, readStandbyRecords, type HostReader } from "./host-state-files.ts";

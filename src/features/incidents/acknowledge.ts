@@ -17,7 +17,7 @@ import {
   type Impact,
   type Operation,
 } from "../../engine/operation.ts";
-import { deleteSafetyCopy, listSafetyCopies } from "../safety-copies/stored-copies.ts";
+import { deleteSafetyCopy, listSafetyCopies } from "../../data/copies/stored-copies.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
 import { deleteLostWritesEntry, scanLostWrites } from "../../state/lost-writes-store.ts";

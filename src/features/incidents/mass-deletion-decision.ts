@@ -191,12 +191,3 @@ export function toDeletionIncident(
     ...(intactAt !== null && { intactAt }),
   };
 }
-
-/** Returns true if the advice of an incident may read an archive chain with this time range (Unix ms). */
-export function isChainNeededBy(
-  { intactAt, time }: Incident,
-  chain: { from: number; until: number },
-): boolean {
-  // The advice names the whole second before `intactAt`.
-  return intactAt !== undefined && chain.from <= time && chain.until >= intactAt - 2_000;
-}

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
 import type { KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
-import type { ClusterCredentials } from "../backup/credentials/credentials-format.ts";
+import type { ClusterCredentials } from "../../data/catalog/credentials-format.ts";
 import { generateIdentity, identityToRecipient } from "../../../test/support/age-keys.ts";
 import { prepareCredentialSecrets, publishEncryptedCa } from "./credential-secrets.ts";
 

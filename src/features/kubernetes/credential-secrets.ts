@@ -5,13 +5,13 @@ import {
 } from "../../render/kubernetes/object-helpers.ts";
 import type { KubectlOperation } from "../../runtimes/kubernetes/kubectl.ts";
 import { readSecretData } from "../../runtimes/kubernetes/kubernetes-secrets.ts";
-import { encryptPart, type ClusterCredentials } from "../backup/credentials/credentials-format.ts";
+import { encryptPart, type ClusterCredentials } from "../../data/catalog/credentials-format.ts";
 import {
   createOtherCredentialsError,
   describeChangedPassword,
   planCredentials,
-} from "../backup/credentials/plan-credentials.ts";
-import { ENCRYPTED_CA_KEYS } from "../backup/credentials/save-credentials.ts";
+} from "../credentials/plan-credentials.ts";
+import { ENCRYPTED_CA_KEYS } from "../../data/catalog/save-credentials.ts";
 
 type Operation = Pick<KubectlOperation, "topology" | "find" | "apply" | "run">;
 

@@ -15,7 +15,7 @@ import {
 } from "./kubernetes-up.ts";
 import { previewDeployChanges } from "../../runtimes/kubernetes/deploy.ts";
 import { KubectlOperation } from "../../runtimes/kubernetes/kubectl.ts";
-import { loadRequestedCredentials } from "../backup/credentials/load-credentials.ts";
+import { loadRequestedCredentials } from "../credentials/load-credentials.ts";
 import { prepareCredentialSecrets } from "./credential-secrets.ts";
 import { planStandbyDeployment } from "./standby-deployment.ts";
 import { assertDeployedNameUnchanged, readClusterInNamespace } from "./deployed-cluster.ts";

@@ -9,7 +9,7 @@ import type { Topology } from "../../config/topology.ts";
 import { SUPERVISOR_COMPONENT, type KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
 import { deployToKubernetes } from "../../runtimes/kubernetes/deploy.ts";
 import { tryRunInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
-import { createReplacedRefusal } from "../archive/takeover/check-takeovers.ts";
+import { createReplacedRefusal } from "../../data/archive/takeover/check-takeovers.ts";
 
 /** `promote` plans to reclaim a replaced cluster. Without Sentinels, it refuses any other one. */
 const answerSchema = z.union([

@@ -8,7 +8,7 @@ import { parseClientList } from "../../engine/parse-diagnostics.ts";
 import type { SentinelEvent } from "../../redis/sentinel-events.ts";
 import type { ClusterPods } from "../../runtimes/kubernetes/cluster-pods.ts";
 import { queryMajorityDecision } from "../failover/split-brain-guard.ts";
-import { SentinelSubscription } from "../history/sentinel-subscription.ts";
+import { SentinelSubscription } from "../../engine/sentinel-subscription.ts";
 
 /**
  * How long after a failover snapshots are ignored, in ms. An observation takes up to a second, so such a snapshot

@@ -6,7 +6,7 @@ import type { Invocation } from "../../terminal/command.ts";
 import { openContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
 import { parseWaitOption } from "../../terminal/options.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
-import { recordProgress } from "../history/operation-progress.ts";
+import { recordProgress } from "../../engine/operation-progress.ts";
 import { drainLocalHost, prepareRollingReboot, waitForLocalHostRejoin } from "./reboot-phases.ts";
 
 /** Implements `vedette restart`: restarts one node, all nodes in turn, or all nodes at once. */

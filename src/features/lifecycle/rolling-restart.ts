@@ -24,7 +24,7 @@ import { computeRestartOrder } from "./plan-restart.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { PreconditionError } from "../../engine/preconditions.ts";
 import { prepareSwitchover, switchover } from "../failover/switchover/switchover.ts";
-import { recordProgress } from "../history/operation-progress.ts";
+import { recordProgress } from "../../engine/operation-progress.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import { checkNoReplicaDiverged } from "../../cluster/divergence.ts";

@@ -5,13 +5,13 @@ import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
-import type { StoredSafetyCopy } from "../safety-copies/stored-copies.ts";
+import type { StoredSafetyCopy } from "../../data/copies/stored-copies.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { readLostWrites } from "../../state/lost-writes-store.ts";
 import { checkFailover } from "./check-failover.ts";
-import { CommandDigest } from "./locate-divergence.ts";
+import { CommandDigest } from "../../data/commands/locate-divergence.ts";
 import { createFailoverEntry, type Divergence, type FailoverEntry } from "../../state/failover-entries.ts";
 
 const OLD_MASTER = "redis-slave-1";

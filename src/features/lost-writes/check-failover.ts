@@ -1,11 +1,15 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
-import { AofScanner } from "../../redis/aof-format.ts";
+import { AofScanner } from "../../data/commands/aof-scanner.ts";
 import { hasLosslessMarker, readFinalOffset } from "../failover/shutdown-markers.ts";
-import { locateDivergenceInAof, type AofLayout, type AofPosition } from "./locate-divergence.ts";
+import {
+  locateDivergenceInAof,
+  type AofLayout,
+  type AofPosition,
+} from "../../data/commands/locate-divergence.ts";
 import { readAofLayout } from "./copy-layout.ts";
-import type { StoredSafetyCopy } from "../safety-copies/stored-copies.ts";
+import type { StoredSafetyCopy } from "../../data/copies/stored-copies.ts";
 import {
   END_OF_WRITES,
   OUTDATED_AOF_REASON,

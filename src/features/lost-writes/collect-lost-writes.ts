@@ -5,7 +5,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { withTaskLock, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { holdsFilesOf, listSafetyCopies, type StoredSafetyCopy } from "../safety-copies/stored-copies.ts";
+import { holdsFilesOf, listSafetyCopies, type StoredSafetyCopy } from "../../data/copies/stored-copies.ts";
 import { readFailoverLog, updateFailoverEntry, updateFailoverLog } from "../../state/failover-log.ts";
 import { deleteLostWritesEntry, readLostWrites } from "../../state/lost-writes-store.ts";
 import { readFinalOffset } from "../failover/shutdown-markers.ts";

@@ -1,9 +1,9 @@
 import { buffer } from "node:stream/consumers";
-import { findAofManifestFile } from "../safety-copies/copy-contents.ts";
-import type { StoredSafetyCopy } from "../safety-copies/stored-copies.ts";
-import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../../redis/aof-format.ts";
+import { findAofManifestFile } from "../../data/copies/copy-contents.ts";
+import type { StoredSafetyCopy } from "../../data/copies/stored-copies.ts";
+import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../../redis/aof-manifest.ts";
 import type { NodeDataFileManager } from "../../runtimes/interface/node-data.ts";
-import type { AofLayout } from "./locate-divergence.ts";
+import type { AofLayout } from "../../data/commands/locate-divergence.ts";
 
 type DataReader = Pick<NodeDataFileManager, "read">;
 

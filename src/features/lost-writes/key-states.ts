@@ -2,14 +2,10 @@ import { VedetteError } from "../../base/errors.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
 import type { RedisCommandTable } from "../../redis/command-table.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
-import { AofScanner } from "../../redis/aof-format.ts";
-import {
-  KEY_DIGEST_SCRIPT,
-  parseKeyDigest,
-  buildKeyDigestCommand,
-} from "../backup/verification/key-digest.ts";
+import { AofScanner } from "../../data/commands/aof-scanner.ts";
+import { KEY_DIGEST_SCRIPT, parseKeyDigest, buildKeyDigestCommand } from "../../data/scratch/key-digest.ts";
 import type { Context } from "../../engine/context.ts";
-import { isDataCommand } from "./locate-divergence.ts";
+import { isDataCommand } from "../../data/commands/locate-divergence.ts";
 import { scanBacklog, fetchReplicationInfo, type BacklogSourceNode } from "./record-divergence.ts";
 import { findAffectedKeys } from "./written-keys.ts";
 

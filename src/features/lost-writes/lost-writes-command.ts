@@ -11,7 +11,7 @@ import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 import type { Context } from "../../engine/context.ts";
 import { fetchCommandTable } from "../../engine/node-command-table.ts";
 import { escapeName } from "../../base/untrusted-names.ts";
-import { getCommandName } from "../../redis/aof-format.ts";
+import { getCommandName } from "../../data/commands/aof-scanner.ts";
 import {
   findRedisCommandInfo,
   findCommandKeys,
@@ -27,7 +27,7 @@ import { printJson, type Io } from "../../terminal/io.ts";
 import { openContext, openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
-import { renderPrefixCounts } from "../restore/keys/key-prefixes.ts";
+import { renderPrefixCounts } from "../../data/keys/key-prefixes.ts";
 import { collectLostWrites } from "./collect-lost-writes.ts";
 import { describeLostWrites } from "./describe-losses.ts";
 import { parseKeyId } from "./key-states.ts";

@@ -1,9 +1,9 @@
-import { AofScanner, getCommandName, type ScannedAofCommand } from "../../redis/aof-format.ts";
+import { AofScanner, getCommandName, type ScannedAofCommand } from "../../data/commands/aof-scanner.ts";
 import { findAffectedKeys, formatKeyId } from "./written-keys.ts";
 import type { RedisCommandTable } from "../../redis/command-table.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseKeyId } from "./key-states.ts";
-import { isDataCommand } from "./locate-divergence.ts";
+import { isDataCommand } from "../../data/commands/locate-divergence.ts";
 
 // A master writes a DEL or UNLINK for each key that expires (propagateDeletion in the Redis source), which looks exactly like
 // a client's. Its successor expires the same keys, so these deletions are recognized by their effect.

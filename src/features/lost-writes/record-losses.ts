@@ -4,7 +4,7 @@ import { listOpenIncidents } from "../../cluster/incident.ts";
 import { assessSafetyCopy, type AssessedSafetyCopy } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
-import { listSafetyCopies } from "../safety-copies/stored-copies.ts";
+import { listSafetyCopies } from "../../data/copies/stored-copies.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import { appendFailover, type FailoverEntry } from "../../state/failover-entries.ts";
 import { readFailoverLog, updateFailoverLog } from "../../state/failover-log.ts";

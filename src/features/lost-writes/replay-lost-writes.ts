@@ -16,7 +16,7 @@ import { readRedisCommandTable } from "../../redis/command-table.ts";
 import { UNTRACKED, type KeyDigests, type LostWrites } from "../../state/lost-writes-store.ts";
 import { readFailoverLog } from "../../state/failover-log.ts";
 import { markIncidentReplayed } from "../../state/incident-record.ts";
-import { PrefixCounter, type PrefixCount } from "../restore/keys/key-prefixes.ts";
+import { PrefixCounter, type PrefixCount } from "../../data/keys/key-prefixes.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";

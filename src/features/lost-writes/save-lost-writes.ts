@@ -5,7 +5,7 @@ import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
-import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
+import { AofScanner, getCommandName } from "../../data/commands/aof-scanner.ts";
 import { readRedisCommandTable, type RedisCommandTable } from "../../redis/command-table.ts";
 import { parseSlowlog } from "../../redis/diagnostic-replies.ts";
 import {
@@ -18,7 +18,7 @@ import {
 } from "../../state/lost-writes-store.ts";
 import { formatLostWriteAmount } from "./describe-losses.ts";
 import { fetchKeyStates, findKeysWrittenSince } from "./key-states.ts";
-import { isDataCommand } from "./locate-divergence.ts";
+import { isDataCommand } from "../../data/commands/locate-divergence.ts";
 import { listDeletions, omitDeletions, sortDeletions, type Deletion } from "./obsolete-deletions.ts";
 import { selectBacklogSourceNode } from "./record-divergence.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { getLostCommandsBlob } from "../../state/lost-writes-store.ts";
-import { AofScanner } from "../../redis/aof-format.ts";
+import { AofScanner } from "../../data/commands/aof-scanner.ts";
 import { readLostWriteCommands, filterCompleteCommands } from "./stored-commands.ts";
 
 const COMPLETE_COMMANDS = `#TS:7\r\n${String(encodeRespCommand(["SET", "a", "a value"]))}${String(encodeRespCommand(["INCR", "b"]))}`;

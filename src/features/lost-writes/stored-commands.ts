@@ -10,8 +10,8 @@ import {
   saveLostWrites,
   type LostWrites,
 } from "../../state/lost-writes-store.ts";
-import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
-import { isDataCommand } from "./locate-divergence.ts";
+import { AofScanner, getCommandName } from "../../data/commands/aof-scanner.ts";
+import { isDataCommand } from "../../data/commands/locate-divergence.ts";
 import { ALL_KEYS, type ReplayCandidate } from "./replay-decision.ts";
 import { findAffectedKeys, findExpiryTime, findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";

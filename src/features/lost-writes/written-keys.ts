@@ -5,7 +5,7 @@ import {
   isInternalCommand,
   type RedisCommandTable,
 } from "../../redis/command-table.ts";
-import type { ScannedAofCommand } from "../../redis/aof-format.ts";
+import type { ScannedAofCommand } from "../../data/commands/aof-scanner.ts";
 
 /**
  * The prefix of all keys that drills, tests and benchmarks write, one key per command. Losing these writes is

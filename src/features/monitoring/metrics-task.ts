@@ -25,9 +25,9 @@ import type { ClusterStore } from "../../state/cluster-store.ts";
 import { getBackupOrigin } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD, TEST_ALERT_RECORD } from "../../state/state-records.ts";
-import { findNewestLocalBackup, type NewestBackup } from "../backup/catalog/backup-coverage.ts";
+import { findNewestLocalBackup, type NewestBackup } from "../../data/catalog/backup-coverage.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
-import { getLongestScheduleInterval } from "../backup/scheduled-backup.ts";
+import { getLongestScheduleInterval } from "../../data/catalog/scheduled-backup.ts";
 import {
   hasMetricsToken,
   readMetricsKeyPair,

@@ -8,11 +8,8 @@ import type { Invocation } from "../../terminal/command.ts";
 import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
 import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openReadOnlyContext } from "../../terminal/open-context.ts";
-import {
-  escapeControlChars,
-  formatPreciseTimestamp,
-  createNodeNameFormatter,
-} from "../../terminal/text-format.ts";
+import { formatPreciseTimestamp, createNodeNameFormatter } from "../../terminal/text-format.ts";
+import { escapeControlChars } from "../../base/untrusted-names.ts";
 import { formatSlowlogEventJson, watchSlowCommands, type SlowlogEvent } from "./slow-watch.ts";
 
 /** Implements `vedette slowlog`: streams slow log entries and latency events until Ctrl-C. */

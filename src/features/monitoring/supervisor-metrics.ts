@@ -13,7 +13,7 @@ import {
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { getDesiredRunStates } from "../../cluster/cluster-view.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import type { NewestBackup } from "../backup/catalog/backup-coverage.ts";
+import type { NewestBackup } from "../../data/catalog/backup-coverage.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { isPossibleLoss, listOpenIncidents, toIncidentJson } from "../../cluster/incident.ts";
 import { MemoryMetrics } from "./memory-metrics.ts";

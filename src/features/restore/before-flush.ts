@@ -1,12 +1,12 @@
 import { describeError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { formatArchiveTime, type ArchiveChain } from "../archive/archive-chain.ts";
-import { findLastIntactTime } from "../archive/damage-decision.ts";
-import { FLUSH_SEARCH_MS } from "../archive/flush-search.ts";
-import { rebuildAofBeforeFlush } from "../archive/rebuild-aof.ts";
-import { formatOriginName } from "../backup/catalog/backup-ownership.ts";
-import { isStoreOutage } from "../backup/store/backup-store.ts";
+import { formatArchiveTime, type ArchiveChain } from "../../data/archive/format/archive-chain.ts";
+import { findLastIntactTime } from "../../data/archive/check/damage-decision.ts";
+import { FLUSH_SEARCH_MS } from "../../data/archive/read/flush-search.ts";
+import { rebuildAofBeforeFlush } from "../../data/archive/read/rebuild-aof.ts";
+import { formatOriginName } from "../../data/catalog/backup-ownership.ts";
+import { isStoreOutage } from "../../data/store/backup-store.ts";
 import type { RestoreSourceRequest } from "./restore-source.ts";
 
 /**

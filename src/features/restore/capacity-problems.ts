@@ -3,7 +3,7 @@ import { formatList } from "../../cluster/cluster-view.ts";
 import { describeFreeMemory, type FreeMemory } from "../../base/free-memory.ts";
 import type { DataDiskUsage } from "../../runtimes/interface/node-data.ts";
 import { getDirectiveValue, getMaxMemory, type NodeId, type RedisNode } from "../../config/topology.ts";
-import { getDatabaseCount } from "../backup/verification/load-settings.ts";
+import { getDatabaseCount } from "../../data/scratch/load-settings.ts";
 import { parseSize } from "../../base/units.ts";
 import { getMemorySettings } from "../../cluster/eviction.ts";
 

@@ -3,7 +3,7 @@ import { VedetteError } from "../../base/errors.ts";
 import { SAFETY_COPY_KEEP_MS } from "../../cluster/safety-copy.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
-import { formatReplacedDataLabel, identifyCopy } from "../safety-copies/stored-copies.ts";
+import { formatReplacedDataLabel, identifyCopy } from "../../data/copies/stored-copies.ts";
 import {
   getTaskHardLinkDir,
   type FileSizes,

@@ -6,13 +6,13 @@ import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { pluralize } from "../../base/units.ts";
 import type { Context } from "../../engine/context.ts";
 import type { DataFile } from "../../runtimes/interface/node-data.ts";
-import { escapeControlChars } from "../../terminal/text-format.ts";
-import { ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-stream.ts";
-import { assertLocalFreeSpace } from "../backup/free-space.ts";
+import { escapeControlChars } from "../../base/untrusted-names.ts";
+import { ChecksumStream, pipeWithCleanup } from "../../data/store/encoding/checksum-stream.ts";
+import { assertLocalFreeSpace } from "../../data/store/free-space.ts";
 import type { RestoreSourceRequest } from "./restore-source.ts";
-import { findAofTail } from "../safety-copies/aof-tail.ts";
-import { findUnloadableWrites } from "../safety-copies/copy-contents.ts";
-import { findSafetyCopy, type CatalogedCopy } from "../safety-copies/copy-catalog.ts";
+import { findAofTail } from "../../data/commands/aof-tail.ts";
+import { findUnloadableWrites } from "../../data/copies/copy-contents.ts";
+import { findSafetyCopy, type CatalogedCopy } from "../../data/copies/copy-catalog.ts";
 
 /** A safety copy has missing or corrupt files. */
 export class DamagedCopyError extends VedetteError {

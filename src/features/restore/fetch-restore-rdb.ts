@@ -8,41 +8,52 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getStatsInfo } from "../../redis/info.ts";
 import { parseTimestamp } from "../../terminal/time-options.ts";
-import { hasWholeSecond, withoutDamage, formatWindow, type ArchiveChain } from "../archive/archive-chain.ts";
+import {
+  hasWholeSecond,
+  withoutDamage,
+  formatWindow,
+  type ArchiveChain,
+} from "../../data/archive/format/archive-chain.ts";
 import {
   adviseOnArchiveTime,
   findOverlappingImportWarning,
   selectChainsForTime,
-} from "../archive/archive-origins.ts";
-import { listChainFiles, readAofChainCatalog, type AofChainCatalog } from "../archive/chain-store.ts";
-import { matchesListing } from "../archive/damage-decision.ts";
+} from "../../data/archive/format/archive-origins.ts";
+import {
+  listChainFiles,
+  readAofChainCatalog,
+  type AofChainCatalog,
+} from "../../data/archive/format/chain-store.ts";
+import { matchesListing } from "../../data/archive/check/damage-decision.ts";
 import { rebuildBeforeNextFlush } from "./before-flush.ts";
-import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
-import { includeHiddenBackup } from "../backup/catalog/backup-catalog.ts";
-import { formatOriginName, selectRestoreCandidates } from "../backup/catalog/backup-ownership.ts";
-import { decodeBackupStream, parseEncodingSuffix } from "../backup/encoding/backup-encoding.ts";
-import { STREAM_CHUNK_BYTES, ChecksumStream, pipeWithCleanup } from "../backup/encoding/checksum-stream.ts";
-import { getUsableLocalBytes } from "../backup/free-space.ts";
-import { isSafetyCopyId } from "../safety-copies/copy-catalog.ts";
+import { rebuildAofDirectory } from "../../data/archive/read/rebuild-aof.ts";
+import { includeHiddenBackup } from "../../data/catalog/backup-catalog.ts";
+import { formatOriginName, selectRestoreCandidates } from "../../data/catalog/backup-ownership.ts";
+import { decodeBackupStream, parseEncodingSuffix } from "../../data/store/encoding/backup-encoding.ts";
+import {
+  STREAM_CHUNK_BYTES,
+  ChecksumStream,
+  pipeWithCleanup,
+} from "../../data/store/encoding/checksum-stream.ts";
+import { getUsableLocalBytes } from "../../data/store/free-space.ts";
+import { isSafetyCopyId } from "../../data/copies/copy-catalog.ts";
 import { adviseOnDataDirectory } from "./data-directory-advice.ts";
 import { DamagedCopyError, fetchSafetyCopy } from "./fetch-copy.ts";
-import { isStoreOutage, tryIncludeHiddenBackups, type BackupStore } from "../backup/store/backup-store.ts";
-import { listDroppedFieldWarnings } from "../backup/verification/dropped-fields.ts";
-import { fetchRdb } from "../backup/verification/fetch-rdb.ts";
-import { DataLoadRejectedError, withScratchServer } from "../backup/verification/scratch-server.ts";
+import { isStoreOutage, tryIncludeHiddenBackups, type BackupStore } from "../../data/store/backup-store.ts";
+import { listDroppedFieldWarnings } from "../../data/scratch/dropped-fields.ts";
+import { fetchRdb } from "../../data/catalog/fetch-rdb.ts";
+import { DataLoadRejectedError, withScratchServer } from "../../data/scratch/scratch-server.ts";
 import {
   selectSharedDataLoadingSettings,
   selectAofCommandRenames,
-} from "../backup/verification/load-settings.ts";
+  SCRATCH_DATABASE_COUNT,
+} from "../../data/scratch/load-settings.ts";
 import { REPLACED_VALUES_ID_PATTERN } from "../../cluster/safety-copy-id.ts";
-import { fetchReplacedValues } from "./keys/replaced-values.ts";
+import { fetchReplacedValues } from "../../data/keys/replaced-values.ts";
 import { findSourceBackup } from "./open-source-backups.ts";
 import { isRestorePath, type FetchedRdb, type RestoreSourceRequest } from "./restore-source.ts";
 import { formatLocalHostSuffix } from "../../config/topology.ts";
 import { assertRdbHeader } from "./unsupported-formats.ts";
-
-/** The `databases` setting of a scratch server that loads a file with unknown contents. */
-export const SCRATCH_DATABASE_COUNT = 1024;
 
 /** The commands that are sent to a scratch server after it has loaded an AOF. They never appear in an AOF. */
 const LOADER_COMMANDS = ["INFO", "SAVE"];

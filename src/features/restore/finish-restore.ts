@@ -46,7 +46,7 @@ import {
   withRestoreLease,
 } from "./restore.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
-import { withdrawClaim } from "../archive/takeover/take-over.ts";
+import { withdrawClaim } from "../../data/archive/takeover/take-over.ts";
 
 export interface RestoreOutcome {
   source: string;

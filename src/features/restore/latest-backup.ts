@@ -6,16 +6,20 @@ import {
   selectBackup,
   isFutureBackup,
   type BackupRepository,
-} from "../backup/catalog/backup-catalog.ts";
+} from "../../data/catalog/backup-catalog.ts";
 import {
   formatOriginName,
   listExpectedBackups,
   type BackupOwnerIdentity,
-} from "../backup/catalog/backup-ownership.ts";
-import { hasPassedVerification, sumKeyCounts, type BackupManifest } from "../backup/backup-manifest.ts";
-import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../backup/catalog/key-drop-decision.ts";
-import { selectUnclaimedFiles } from "../backup/catalog/unfinished-backups.ts";
-import { getFileStem } from "../backup/store/backup-store.ts";
+} from "../../data/catalog/backup-ownership.ts";
+import {
+  hasPassedVerification,
+  sumKeyCounts,
+  type BackupManifest,
+} from "../../data/catalog/backup-manifest.ts";
+import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../../data/catalog/key-drop-decision.ts";
+import { selectUnclaimedFiles } from "../../data/catalog/unfinished-backups.ts";
+import { getFileStem } from "../../data/store/backup-store.ts";
 import { describeIsolatedSource } from "../backup/render-backups.ts";
 
 /** The backup that `latest` resolves to in a restore. */

@@ -11,18 +11,18 @@ import type { Io } from "../../terminal/io.ts";
 import { createCliContext } from "../../terminal/open-context.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import { peekTopology } from "../../terminal/select-topology.ts";
-import { selectSourceCluster } from "../archive/source-cluster.ts";
-import { getBackupOwnershipFields, type BackupManifest } from "../backup/backup-manifest.ts";
-import { findBackup, type BackupRepository } from "../backup/catalog/backup-catalog.ts";
+import { selectSourceCluster } from "../../data/archive/format/source-cluster.ts";
+import { getBackupOwnershipFields, type BackupManifest } from "../../data/catalog/backup-manifest.ts";
+import { findBackup, type BackupRepository } from "../../data/catalog/backup-catalog.ts";
 import {
   formatOriginName,
   isBackupOwnedBy,
   loadBackupOwnerIdentity,
   type BackupOwnerIdentity,
-} from "../backup/catalog/backup-ownership.ts";
-import { openBackupContext } from "../backup/open-backups.ts";
-import { isSafetyCopyId } from "../safety-copies/copy-catalog.ts";
-import { openBackupStore } from "../backup/store/open-store.ts";
+} from "../../data/catalog/backup-ownership.ts";
+import { openBackupContext } from "../../terminal/recovery/open-backups.ts";
+import { isSafetyCopyId } from "../../data/copies/copy-catalog.ts";
+import { openBackupStore } from "../../data/store/open-store.ts";
 import { isRestorePath } from "./restore-source.ts";
 
 /** The backups that a command reads. */

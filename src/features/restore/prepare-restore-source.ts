@@ -4,7 +4,6 @@ import { VedetteError } from "../../base/errors.ts";
 import { advise, joinAdvice, vedette } from "../../base/remedy.ts";
 import type { Release } from "../../cluster/version-compatibility.ts";
 import { detectInstalledServerBuild } from "../../engine/installed-server.ts";
-import { parseRdbCheckResult, runRdbCheck } from "../../engine/run-rdb-check.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getMemoryInfo } from "../../redis/info.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
@@ -14,27 +13,28 @@ import {
   sumKeyCounts,
   type BackupManifest,
   type KeyCounts,
-} from "../backup/backup-manifest.ts";
+} from "../../data/catalog/backup-manifest.ts";
 import {
   formatOriginName,
   isBackupOwnedBy,
   loadBackupOwnerIdentity,
   type OriginLabel,
-} from "../backup/catalog/backup-ownership.ts";
-import { parseKeyCounts } from "../backup/rdb-snapshot.ts";
-import { assertNoUnsafeCommands } from "../backup/verification/inline-commands.ts";
-import { computeLoadFingerprint } from "../backup/verification/load-fingerprint.ts";
-import { verifyRdb } from "../backup/verification/verify-rdb.ts";
-import { InsufficientMemoryError } from "../backup/verification/scratch-memory.ts";
-import { withScratchServer } from "../backup/verification/scratch-server.ts";
-import { SCRATCH_COMMAND_NAMES } from "../backup/verification/hidden-commands.ts";
+} from "../../data/catalog/backup-ownership.ts";
+import { parseKeyCounts } from "../../data/catalog/key-counts.ts";
+import { computeLoadFingerprint } from "../../data/scratch/load-fingerprint.ts";
+import { verifyRdb } from "../../data/scratch/verify-rdb.ts";
+import { InsufficientMemoryError } from "../../data/scratch/scratch-memory.ts";
+import { withScratchServer } from "../../data/scratch/scratch-server.ts";
+import { SCRATCH_COMMAND_NAMES } from "../../data/scratch/hidden-commands.ts";
 import {
   getRequiredDatabaseCount,
   selectSharedDataLoadingSettings,
-} from "../backup/verification/load-settings.ts";
+  SCRATCH_DATABASE_COUNT,
+} from "../../data/scratch/load-settings.ts";
 import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
-import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT, SCRATCH_SAVE_TIMEOUT_MS } from "./fetch-restore-rdb.ts";
-import { listOneWayWarnings, SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.ts";
+import { fetchRestoreRdb, SCRATCH_SAVE_TIMEOUT_MS } from "./fetch-restore-rdb.ts";
+import { listOneWayWarnings, throwWithFormat } from "./unsupported-formats.ts";
+import { checkRdbIntegrity } from "../../data/scratch/rdb-integrity.ts";
 
 /**
  * Fetches the data for a restore to a local RDB file and verifies that it loads. Throws, without changing the
@@ -175,43 +175,6 @@ async function verifyForRestore(
     const problems = [...(previousResult?.problems ?? []), "there is not enough memory to verify the backup"];
     return { counts: expected, memoryBytes, problems };
   }
-}
-
-/**
- * Checks an RDB with `redis-check-rdb` and returns the number of expired keys. Throws if any bytes follow the
- * RDB data, or if it contains a command that does more than write data.
- *
- * The RDB becomes the start of a node's AOF, where Redis executes trailing bytes as commands, bypassing all
- * access control (aof.c, loadSingleAppendOnlyFile). With `ACL SETUSER`, an attacker who can write to the
- * backup store would become an administrator. A server that loads the file as a plain RDB never reads those
- * bytes.
- */
-export async function checkRdbIntegrity(
-  { ctx, action, signal }: Pick<RestoreSourceRequest, "ctx" | "action" | "signal">,
-  rdb: string,
-): Promise<number> {
-  const step = `${action}: checking the RDB file`;
-  const result = parseRdbCheckResult(await runRdbCheck(ctx, step, rdb, signal));
-  if (result === null)
-    throw new VedetteError(
-      `${step}: redis-check-rdb did not report exactly one result, so the file may be forged; nothing was changed`,
-      {
-        code: "REFUSED",
-        next: advise`find out who wrote that file, and choose another backup (${vedette`backup list`})`,
-      },
-    );
-  const trailingBytes = (await stat(rdb)).size - result.endOffset;
-  if (trailingBytes === 0) {
-    await assertNoUnsafeCommands(ctx, { rdb, databases: SCRATCH_DATABASE_COUNT, action: step, signal });
-    return result.expiredKeys;
-  }
-  throw new VedetteError(
-    `${action}: the RDB file has ${trailingBytes} extra bytes after its data, which the nodes would execute as commands; nothing was changed`,
-    {
-      code: "REFUSED",
-      next: advise`if it is a single-file AOF from Redis 6, ${SINGLE_FILE_AOF_ADVICE}; otherwise find out who wrote that file, and choose another backup (${vedette`backup list`})`,
-    },
-  );
 }
 
 /** A Lua script that removes the TTL from every expired key in the selected database. */

@@ -10,8 +10,8 @@ import type { FileSizes } from "../../runtimes/interface/node-data.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
 import type { PreviousData, RestoreRecord } from "../../state/restore-record.ts";
 import { chooseInitialMaster, isInitialMasterRefusal } from "../lifecycle/initial-master.ts";
-import { sumKeyCounts } from "../backup/backup-manifest.ts";
-import { parseKeyCounts } from "../backup/rdb-snapshot.ts";
+import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
+import { parseKeyCounts } from "../../data/catalog/key-counts.ts";
 import { getStartupDataPath, selectLoadedFiles } from "./data-files.ts";
 
 /** Returns the master that the Sentinels report or, in a stopped cluster, that `up` would start. Null if unknown. */

@@ -24,32 +24,29 @@ import { ProgressBar } from "../../terminal/progress-bar.ts";
 import { runRedisCli } from "../../terminal/redis-cli.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
-import { formatArchiveTime } from "../archive/archive-chain.ts";
-import { sumKeyCounts } from "../backup/backup-manifest.ts";
-import { includeHiddenBackup, type BackupRepository } from "../backup/catalog/backup-catalog.ts";
-import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
+import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
+import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
+import { includeHiddenBackup, type BackupRepository } from "../../data/catalog/backup-catalog.ts";
+import { readAgeIdentities } from "../../data/store/encoding/backup-encoding.ts";
 import type { LostKeys } from "./keys/compare-keys.ts";
-import { parseDatabases, parsePatterns } from "./keys/key-options.ts";
+import { parseDatabases, parsePatterns } from "../../terminal/recovery/key-options.ts";
 import { withKeySource } from "./keys/key-source.ts";
-import { assertScriptCommands } from "./keys/replace-keys.ts";
+import { assertScriptCommands } from "../../data/keys/replace-keys.ts";
 import { renderKeyRestorePlan, renderKeyRestoreResult } from "./keys/render-key-restore.ts";
-import {
-  isKeyRestoreIncomplete,
-  requireKeyRestoreMaster,
-  restoreKeysOperation,
-} from "./keys/restore-keys.ts";
-import { RestoreLock } from "./restore-lock.ts";
+import { isKeyRestoreIncomplete, restoreKeysOperation } from "./keys/restore-keys.ts";
+import { requireKeyRestoreMaster } from "../../data/keys/key-master.ts";
+import { RestoreLock } from "../../terminal/recovery/restore-lock.ts";
 import { ARCHIVE_END, assertSingleMode, resolveSourceName } from "./restore-options.ts";
-import { readArchiveEnd } from "./latest-time.ts";
+import { readArchiveEnd } from "../../data/archive/read/latest-time.ts";
 import { assertOtherCluster, openSourceBackups } from "./open-source-backups.ts";
-import { withScratchServer } from "../backup/verification/scratch-server.ts";
+import { withScratchServer } from "../../data/scratch/scratch-server.ts";
 import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
 import { renderRestoreOutcome, renderRollbackPlan } from "./render-finished-restore.ts";
 import { resolveLatestBackup } from "./latest-backup.ts";
-import { SCRATCH_DATABASE_COUNT } from "./fetch-restore-rdb.ts";
+import { SCRATCH_DATABASE_COUNT } from "../../data/scratch/load-settings.ts";
 import { prepareRestoreSource } from "./prepare-restore-source.ts";
 import { listSourceWarnings, type RestoreSource, type RestoreSourceRequest } from "./restore-source.ts";
-import { isSafetyCopyId } from "../safety-copies/copy-catalog.ts";
+import { isSafetyCopyId } from "../../data/copies/copy-catalog.ts";
 import {
   assertNoPendingRestore,
   assertDataNode,
@@ -60,7 +57,7 @@ import {
   type RestoreResult,
   type RestorePlan,
 } from "./restore.ts";
-import { assertKeepsId } from "../backup/catalog/store-writer.ts";
+import { assertKeepsId } from "../../data/catalog/store-writer.ts";
 import { assertNoConfigRisks } from "../lifecycle/eviction-check.ts";
 
 /** The inputs of a restore: the context of the target cluster, and the backup to restore from. */

@@ -2,7 +2,7 @@ import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import { isDateAlone, parseTimeArgument } from "../../terminal/time-options.ts";
-import { formatArchiveTime } from "../archive/archive-chain.ts";
+import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
 import { assertInBackupStore } from "./open-source-backups.ts";
 
 /** The name of the source for `--to-time latest`, until it is resolved to a time. */

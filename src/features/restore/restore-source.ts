@@ -1,9 +1,9 @@
 import type { Context } from "../../engine/context.ts";
-import type { BackupManifest } from "../backup/backup-manifest.ts";
+import type { BackupManifest } from "../../data/catalog/backup-manifest.ts";
 import type { DataSetSize } from "./capacity-problems.ts";
-import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
-import type { BackupDownloadOptions } from "../archive/rebuild-aof.ts";
-import type { OriginLabel } from "../backup/catalog/backup-ownership.ts";
+import type { BackupRepository } from "../../data/catalog/backup-catalog.ts";
+import type { BackupDownloadOptions } from "../../data/archive/read/rebuild-aof.ts";
+import type { OriginLabel } from "../../data/catalog/backup-ownership.ts";
 
 /** The data for a restore, as a local RDB file that has not been loaded yet. */
 export interface FetchedRdb {

@@ -9,7 +9,7 @@ import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.t
 import { isRestoreComplete, RESTORE_RECORD, type RestoreRecord } from "../../state/restore-record.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
-import { sumKeyCounts } from "../backup/backup-manifest.ts";
+import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
 import {
   requireNode,
   withLease,

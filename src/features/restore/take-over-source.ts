@@ -1,11 +1,11 @@
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { RestoreRecord } from "../../state/restore-record.ts";
-import { announceClaim, claimDataSet, describeOldSiteFence } from "../archive/takeover/take-over.ts";
-import type { ArchiveChain } from "../archive/archive-chain.ts";
-import { isSilentSince } from "../archive/takeover/takeover-decision.ts";
-import { readChainsOf } from "../archive/takeover/takeover-store.ts";
-import { withOptionalStore } from "../backup/store/optional-store.ts";
+import { announceClaim, claimDataSet, describeOldSiteFence } from "../../data/archive/takeover/take-over.ts";
+import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";
+import { isSilentSince } from "../../data/archive/takeover/takeover-decision.ts";
+import { readChainsOf } from "../../data/archive/takeover/takeover-store.ts";
+import { withOptionalStore } from "../../data/store/optional-store.ts";
 
 /**
  * Records a takeover if a restore has recovered a lost cluster. A rehearsal does not archive, and a copy for another purpose has

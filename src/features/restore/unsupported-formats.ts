@@ -2,14 +2,11 @@ import { createReadStream } from "node:fs";
 import { text } from "node:stream/consumers";
 import { createRefusalError } from "../../base/errors.ts";
 import { isRedisOnlyRdbHeader, type Release } from "../../cluster/version-compatibility.ts";
-import { DataLoadRejectedError, OTHER_SERVER_ADVICE } from "../backup/verification/scratch-server.ts";
+import { DataLoadRejectedError, OTHER_SERVER_ADVICE } from "../../data/scratch/scratch-server.ts";
+import { SINGLE_FILE_AOF_ADVICE } from "../../data/scratch/rdb-integrity.ts";
 
 export const RESTORABLE_PATH_ADVICE =
   "pass the path of a dump.rdb, or of an appendonlydir from Redis 7 or later";
-
-/** Redis 7 converts such a file in the same way (aofUpgradePrepare). A restore then runs only its data commands. */
-export const SINGLE_FILE_AOF_ADVICE =
-  'copy it into a new directory as appendonly.aof, add a file appendonly.aof.manifest with the line "file appendonly.aof seq 1 type b", and restore that directory';
 
 /**
  * Throws unless a file starts like an RDB file. Call it before a temporary server gets the file: a link may have led to

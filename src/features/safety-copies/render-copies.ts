@@ -1,11 +1,12 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { formatBytes, formatUtcTime, pluralize } from "../../base/units.ts";
+import { formatBytes, formatUtcTime, pluralize, formatAge } from "../../base/units.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { alignRight, renderTable } from "../../terminal/table.ts";
-import { escapeControlChars, formatAge, formatTotalKeys } from "../../terminal/text-format.ts";
-import type { SafetyCopyCatalog } from "./copy-catalog.ts";
-import { getCopyState, type VerifiedCopy } from "./copy-state.ts";
+import { formatTotalKeys } from "../../terminal/text-format.ts";
+import { escapeControlChars } from "../../base/untrusted-names.ts";
+import type { SafetyCopyCatalog } from "../../data/copies/copy-catalog.ts";
+import { getCopyState, type VerifiedCopy } from "../../data/copies/copy-state.ts";
 
 /** Describes the state of a safety copy, and any sign that it has lost writes. */
 export function formatCopyState(copy: VerifiedCopy, colors: Colors): string {

@@ -3,7 +3,7 @@ import type { AssessedSafetyCopy } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { appendHistory, type Context } from "../../engine/context.ts";
-import { deleteSafetyCopy, forgetDroppedCopy, listDroppedCopies } from "./stored-copies.ts";
+import { deleteSafetyCopy, forgetDroppedCopy, listDroppedCopies } from "../../data/copies/stored-copies.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import { SAFETY_COPIES_RECORD } from "../../state/state-records.ts";
 

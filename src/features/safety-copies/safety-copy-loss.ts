@@ -1,5 +1,5 @@
 import type { NodeId } from "../../config/topology.ts";
-import { findCopyIds } from "./stored-copies.ts";
+import { findCopyIds } from "../../data/copies/stored-copies.ts";
 import type { NodeDataFileManager } from "../../runtimes/interface/node-data.ts";
 
 /**

@@ -1,8 +1,8 @@
 import { describeError, findErrorInChain } from "../../base/errors.ts";
 import type { StandbyProblemKind } from "../../cluster/standby-status.ts";
-import { WrongAgeKeyError } from "../backup/encoding/backup-encoding.ts";
-import { isStoreError } from "../backup/store/backup-store.ts";
-import { DamagedBackupError } from "../backup/verification/fetch-rdb.ts";
+import { WrongAgeKeyError } from "../../data/store/encoding/backup-encoding.ts";
+import { isStoreError } from "../../data/store/backup-store.ts";
+import { DamagedBackupError } from "../../data/store/checked-download.ts";
 import { StandbyProblemError, type StandbyProblem } from "./standby-problem.ts";
 
 /** Classifies an error of the feeder. */

@@ -3,14 +3,14 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { randomUUID } from "node:crypto";
 import { promisify } from "node:util";
-import { readPersists, type Persist } from "../../redis/dropped-persists.ts";
-import type { ArchiveChain, ChainSegment } from "../archive/archive-chain.ts";
+import { readPersists, type Persist } from "../../data/commands/dropped-persists.ts";
+import type { ArchiveChain, ChainSegment } from "../../data/archive/format/archive-chain.ts";
 import {
   fetchStoredFile,
   readStoredFile,
   type FetchStoredFileRequest,
-} from "../backup/verification/fetch-rdb.ts";
-import { createInlineCommandSearch } from "../backup/verification/inline-commands.ts";
+} from "../../data/store/checked-download.ts";
+import { createInlineCommandSearch } from "../../data/scratch/inline-commands.ts";
 import { readFileChunks } from "./file-chunks.ts";
 import { selectRemainingSegments, type ChainPosition, type IndexedChain } from "./plan-position.ts";
 import { FIRST_OFFSET, formatReplicationId } from "./replication-id.ts";

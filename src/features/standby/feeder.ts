@@ -14,9 +14,9 @@ import {
   describeDroppedPersists,
   dropsLatePersists,
   findDroppedPersists,
-} from "../../redis/dropped-persists.ts";
+} from "../../data/commands/dropped-persists.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
-import { getCommandBytes, type ArchiveChain } from "../archive/archive-chain.ts";
+import { getCommandBytes, type ArchiveChain } from "../../data/archive/format/archive-chain.ts";
 import { toStandbyProblem } from "./classify-problem.ts";
 import { FeedSession, type SegmentSource } from "./feed-session.ts";
 import { assertCanLoadBase, assertFitsMemory, parseHeaderNumber, parseUsedMemory } from "./plan-capacity.ts";

@@ -6,13 +6,9 @@ import { formatUtcTime, pluralize } from "../../base/units.ts";
 import { getDirectiveValue, type RedisNode } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import {
-  AofScanner,
-  getCommandName,
-  MAX_AOF_MANIFEST_BYTES,
-  parseAofManifest,
-} from "../../redis/aof-format.ts";
-import { findReplacement } from "../archive/takeover/take-over.ts";
+import { AofScanner, getCommandName } from "../../data/commands/aof-scanner.ts";
+import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../../redis/aof-manifest.ts";
+import { findReplacement } from "../../data/archive/takeover/take-over.ts";
 import { findPreviousMaster } from "../restore/previous-data.ts";
 import { describeDataReplacement } from "./plan-standby-up.ts";
 

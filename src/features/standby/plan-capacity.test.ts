@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { ArchiveChain } from "../archive/archive-chain.ts";
+import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";
 import { assertCanLoadBase, assertFitsMemory, parseUsedMemory } from "./plan-capacity.ts";
 
 const CHAIN = { base: { file: "base.rdb" } } as ArchiveChain;

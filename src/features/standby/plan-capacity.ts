@@ -6,7 +6,7 @@ import {
   LAST_SHARED_RDB_VERSION,
   type Release,
 } from "../../cluster/version-compatibility.ts";
-import type { ArchiveChain } from "../archive/archive-chain.ts";
+import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 
 /** Throws if a server cannot load the RDB file that starts with `header`. A release that is newer than Vedette's table passes. */

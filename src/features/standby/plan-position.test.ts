@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { ArchiveChain, ChainSegment } from "../archive/archive-chain.ts";
+import type { ArchiveChain, ChainSegment } from "../../data/archive/format/archive-chain.ts";
 import {
   convertPosition,
   findSegmentAfterGap,

@@ -6,8 +6,8 @@ import {
   withoutDamage,
   type ArchiveChain,
   type ChainSegment,
-} from "../archive/archive-chain.ts";
-import { followChains, selectSegmentsAfter } from "../undo/plan-reading.ts";
+} from "../../data/archive/format/archive-chain.ts";
+import { followChains, selectSegmentsAfter } from "../../data/archive/read/plan-reading.ts";
 import { FIRST_OFFSET, parseStartOffset } from "./replication-id.ts";
 
 /** A chain with its segments. If the index is damaged, they end early, and `damage` says why. */

@@ -1,14 +1,14 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
-import { describeDroppedPersists } from "../../redis/dropped-persists.ts";
+import { describeDroppedPersists } from "../../data/commands/dropped-persists.ts";
 import { isKubernetesRuntime } from "../../runtimes/kubernetes/kubernetes-runtime.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { promoteOperation, type PromotionResult } from "./promote.ts";
 import { excludeUnavailablePods } from "./unavailable-pods.ts";
-import { describeOldSiteFence, findReplacement } from "../archive/takeover/take-over.ts";
+import { describeOldSiteFence, findReplacement } from "../../data/archive/takeover/take-over.ts";
 import { reclaimOperation, type ReclaimResult } from "./reclaim.ts";
 
 /** Implements `vedette promote`. */

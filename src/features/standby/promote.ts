@@ -14,8 +14,8 @@ import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
-import { withArchiveLock } from "../archive/archive-run.ts";
-import { HEARTBEAT_INTERVAL_MS, readStoreHeartbeat } from "../backup/catalog/store-heartbeat.ts";
+import { withArchiveLock } from "../../data/archive/write/archive-run.ts";
+import { HEARTBEAT_INTERVAL_MS, readStoreHeartbeat } from "../../data/catalog/store-heartbeat.ts";
 import { computeRestoreEpoch } from "../restore/plan-restore.ts";
 import { toArchiveEnd } from "./plan-position.ts";
 import {
@@ -31,8 +31,8 @@ import {
 import { openSourceStore, SourceArchive } from "./source-archive.ts";
 import { standbyExecutors, waitForFeeder } from "./standby-executors.ts";
 import type { TakeoverClaim } from "../../cluster/takeover-status.ts";
-import { announceClaim, claimDataSet } from "../archive/takeover/take-over.ts";
-import { readTakeovers, selectRunningSuccessors } from "../archive/takeover/takeover-store.ts";
+import { announceClaim, claimDataSet } from "../../data/archive/takeover/take-over.ts";
+import { readTakeovers, selectRunningSuccessors } from "../../data/archive/takeover/takeover-store.ts";
 
 /** The result of `vedette promote`. */
 export interface PromotionResult {

@@ -7,8 +7,8 @@ import type { Operation } from "../../engine/operation.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
-import { createReplacedRefusal } from "../archive/takeover/check-takeovers.ts";
-import { announceClaim, claimDataSet } from "../archive/takeover/take-over.ts";
+import { createReplacedRefusal } from "../../data/archive/takeover/check-takeovers.ts";
+import { announceClaim, claimDataSet } from "../../data/archive/takeover/take-over.ts";
 
 /** The result of `vedette promote --force` for a cluster that was replaced. */
 export interface ReclaimResult {

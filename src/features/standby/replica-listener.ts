@@ -9,7 +9,7 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { getTlsFiles } from "../../config/settings/security-settings.ts";
 import type { RedisNode, Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
-import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
+import { AofScanner, getCommandName } from "../../data/commands/aof-scanner.ts";
 
 /** A replica's `PSYNC`, which has not been answered yet. */
 export interface SyncRequest {

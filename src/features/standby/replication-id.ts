@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { ArchiveChain } from "../archive/archive-chain.ts";
+import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";
 
 // A fed node's replication ID is a prefix, a digest of its chain, and the offset at which that chain's commands begin.
 

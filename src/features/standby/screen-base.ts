@@ -1,11 +1,11 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Context } from "../../engine/context.ts";
-import type { ArchiveChain } from "../archive/archive-chain.ts";
-import { fetchStoredFile } from "../backup/verification/fetch-rdb.ts";
-import { assertNoUnsafeCommands } from "../backup/verification/inline-commands.ts";
-import { DataLoadRejectedError } from "../backup/verification/scratch-server.ts";
-import { SCRATCH_DATABASE_COUNT } from "../restore/fetch-restore-rdb.ts";
+import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";
+import { fetchStoredFile } from "../../data/store/checked-download.ts";
+import { assertNoUnsafeCommands } from "../../data/scratch/inline-commands.ts";
+import { DataLoadRejectedError } from "../../data/scratch/scratch-server.ts";
+import { SCRATCH_DATABASE_COUNT } from "../../data/scratch/load-settings.ts";
 import type { SegmentSource } from "./feed-session.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 

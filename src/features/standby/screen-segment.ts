@@ -1,5 +1,5 @@
 import { open } from "node:fs/promises";
-import { AofScanner, getCommandName, type ScannedAofCommand } from "../../redis/aof-format.ts";
+import { AofScanner, getCommandName, type ScannedAofCommand } from "../../data/commands/aof-scanner.ts";
 import { findRedisCommandInfo, isDataWrite, type RedisCommandTable } from "../../redis/command-table.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { readFileChunks } from "./file-chunks.ts";

@@ -1,7 +1,7 @@
 import { describeError, UsageError } from "../../base/errors.ts";
 import { advise, setting, vedette } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";
-import type { ArchiveChain, ChainSegment } from "../archive/archive-chain.ts";
+import type { ArchiveChain, ChainSegment } from "../../data/archive/format/archive-chain.ts";
 import {
   getAofChainOwnershipFields,
   listChainFiles,
@@ -9,17 +9,17 @@ import {
   readAofChainCatalog,
   readAofChainManifest,
   readChainIndex,
-} from "../archive/chain-store.ts";
-import { toReadOnlyStore } from "../archive/source-cluster.ts";
-import { NewerManifestError } from "../backup/backup-manifest.ts";
+} from "../../data/archive/format/chain-store.ts";
+import { toReadOnlyStore } from "../../data/store/read-only-store.ts";
+import { NewerManifestError } from "../../data/catalog/backup-manifest.ts";
 import {
   formatOriginName,
   groupBackupsByOriginCluster,
   loadBackupOwnerIdentity,
   selectOriginGroup,
-} from "../backup/catalog/backup-ownership.ts";
-import { isStoreError, type BackupStore } from "../backup/store/backup-store.ts";
-import { openBackupStore } from "../backup/store/open-store.ts";
+} from "../../data/catalog/backup-ownership.ts";
+import { isStoreError, type BackupStore } from "../../data/store/backup-store.ts";
+import { openBackupStore } from "../../data/store/open-store.ts";
 import { findSegmentAfterGap, selectLatestChain, type IndexedChain } from "./plan-position.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 

@@ -6,14 +6,14 @@ import { formatList } from "../../cluster/cluster-view.ts";
 import type { StandbyProgress } from "../../cluster/standby-status.ts";
 import { getTlsFiles, listPasswordNames } from "../../config/settings/security-settings.ts";
 import type { Context } from "../../engine/context.ts";
-import type { ArchiveChain } from "../archive/archive-chain.ts";
+import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";
 import {
   CREDENTIALS_FILE_KIND,
   decryptCredentials,
   getCredentialsId,
-} from "../backup/credentials/credentials-format.ts";
-import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
-import type { BackupStore } from "../backup/store/backup-store.ts";
+} from "../../data/catalog/credentials-format.ts";
+import { readAgeIdentities } from "../../data/store/encoding/backup-encoding.ts";
+import type { BackupStore } from "../../data/store/backup-store.ts";
 
 type Comparison = StandbyProgress["credentials"];
 

@@ -8,7 +8,7 @@ import type { StandbyStepKind, StepExecutors } from "../../engine/step-executors
 import type { StepOf } from "../../engine/steps.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
-import { withArchiveLock } from "../archive/archive-run.ts";
+import { withArchiveLock } from "../../data/archive/write/archive-run.ts";
 import { pointReplica } from "./standby-nodes.ts";
 
 /** How long the feeder may be silent during a wait, in ms. It starts only once a node replies. */

@@ -8,7 +8,7 @@ import { withLease } from "../../engine/context.ts";
 import { nullIfDamaged } from "../../engine/damaged-records.ts";
 import { STANDBY_RECORD } from "../../state/standby-records.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { runUpWithCredentialsCommand } from "../backup/credentials/up-credentials-command.ts";
+import { runUpWithCredentialsCommand } from "../credentials/up-credentials-command.ts";
 import { runUpCommand, type UpVariant } from "../lifecycle/up-command.ts";
 import { upOperation } from "../lifecycle/up.ts";
 import { selectUpMode } from "./plan-standby-up.ts";

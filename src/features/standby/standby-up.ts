@@ -8,7 +8,7 @@ import { assertHostsAvailable, assertStopKeepsData } from "../../engine/precondi
 import { runSteps } from "../../engine/step-runner.ts";
 import { describeVisibleSteps, type Step } from "../../engine/steps.ts";
 import { STANDBY_RECORD } from "../../state/standby-records.ts";
-import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
+import { readAgeIdentities } from "../../data/store/encoding/backup-encoding.ts";
 import { getStartupSteps, getUpSteps, summarizeUp, upOperation, type UpOptions } from "../lifecycle/up.ts";
 import { planStopNodes } from "../restore/plan-restore.ts";
 import { createReplacementPrompt, planStandbyStart, selectUpMode } from "./plan-standby-up.ts";

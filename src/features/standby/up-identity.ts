@@ -1,8 +1,8 @@
 import type { StandbyRecord } from "../../cluster/standby-status.ts";
 import type { Context } from "../../engine/context.ts";
 import { WRITER_STAMP_RECORD } from "../../state/writer-record.ts";
-import { assertNotReplaced, findReplacement } from "../archive/takeover/take-over.ts";
-import { renewIdOfCopy } from "../backup/catalog/store-writer.ts";
+import { assertNotReplaced, findReplacement } from "../../data/archive/takeover/take-over.ts";
+import { renewIdOfCopy } from "../../data/catalog/store-writer.ts";
 import type { upOperation } from "../lifecycle/up.ts";
 
 /** Extends the `up` of an ordinary cluster: it refuses a replaced cluster, and gives a copy its own ID. */

@@ -4,7 +4,7 @@ import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
-import { archiveAof } from "../archive/archive-aof.ts";
+import { archiveAof } from "../../data/archive/write/archive-aof.ts";
 import {
   findAofChainsCoveringTime,
   formatArchiveTime,
@@ -13,13 +13,18 @@ import {
   listRecoveryWindows,
   hasWholeSecond,
   type ArchiveChain,
-} from "../archive/archive-chain.ts";
-import { readAofChainManifest } from "../archive/chain-store.ts";
-import { listChainSegments, readSegments } from "../archive/read-segments.ts";
-import type { BackupRepository } from "../backup/catalog/backup-catalog.ts";
-import type { FetchStoredFileRequest } from "../backup/verification/fetch-rdb.ts";
-import { readOwnChains } from "./own-chains.ts";
-import { findReplayPath, followChains, selectSegmentsAfter, type AofPosition } from "./plan-reading.ts";
+} from "../../data/archive/format/archive-chain.ts";
+import { readAofChainManifest } from "../../data/archive/format/chain-store.ts";
+import { listChainSegments, readSegments } from "../../data/archive/read/read-segments.ts";
+import type { BackupRepository } from "../../data/catalog/backup-catalog.ts";
+import type { FetchStoredFileRequest } from "../../data/store/checked-download.ts";
+import { readOwnChains } from "../../data/archive/read/own-chains.ts";
+import {
+  findReplayPath,
+  followChains,
+  selectSegmentsAfter,
+  type AofPosition,
+} from "../../data/archive/read/plan-reading.ts";
 import { formatKeyRestore, type WriteFilter } from "./write-filter.ts";
 
 export interface ArchiveRequest extends BackupRepository, FetchStoredFileRequest {

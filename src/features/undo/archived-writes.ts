@@ -1,11 +1,11 @@
-import { AofScanner, getCommandName, type ScannedAofCommand } from "../../redis/aof-format.ts";
+import { AofScanner, getCommandName, type ScannedAofCommand } from "../../data/commands/aof-scanner.ts";
 import {
   findCommandKeys,
   findRedisCommandInfo,
   type RedisCommandInfo,
   type RedisCommandTable,
 } from "../../redis/command-table.ts";
-import { REPAIR_MARKER } from "../restore/keys/replace-keys.ts";
+import { REPAIR_MARKER } from "../../data/keys/replace-keys.ts";
 
 /** A command in the archive that changes keys, or that the cluster's server does not know. */
 export interface ArchivedWrite {

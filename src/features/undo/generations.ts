@@ -1,4 +1,4 @@
-import type { RecoveryWindow } from "../archive/archive-chain.ts";
+import type { RecoveryWindow } from "../../data/archive/format/archive-chain.ts";
 import type { ArchivedWrite, KeyRef } from "./archived-writes.ts";
 import { matchesKey, type WriteFilter } from "./write-filter.ts";
 

@@ -1,4 +1,4 @@
-import { BATCH_KEYS } from "../restore/keys/key-batches.ts";
+import { BATCH_KEYS } from "../../data/keys/key-batches.ts";
 import { isCopied, listGenerations } from "./generations.ts";
 import type { LoadedReplay } from "./replay.ts";
 import type { SkipReason } from "./skip-reasons.ts";

@@ -4,7 +4,7 @@ import { pluralize } from "../../base/units.ts";
 import { escapeName } from "../../base/untrusted-names.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { alignRight, renderTable } from "../../terminal/table.ts";
-import { formatArchiveTime } from "../archive/archive-chain.ts";
+import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
 import type { ArchivedWrite, KeyRef } from "./archived-writes.ts";
 import { formatCommand, listArguments, type WriteCountsJson } from "./writes-json.ts";
 

@@ -1,10 +1,10 @@
 import type { RedisConnection } from "../../redis/connection.ts";
-import { comparePayloads } from "../restore/keys/compare-values.ts";
-import { BATCH_BYTES, getReadableBytes, groupBySize } from "../restore/keys/key-batches.ts";
-import { MAX_KEY_BYTES } from "../restore/keys/memory-policy.ts";
-import { countRoom, waitForOneReplica } from "../restore/keys/pace-copy.ts";
-import { replaceUnchangedKeys, type Replacement, type ReplaceResult } from "../restore/keys/replace-keys.ts";
-import { readMasterValues, type ReplacedValuesWriter } from "../restore/keys/replaced-values.ts";
+import { comparePayloads } from "../../data/keys/compare-values.ts";
+import { BATCH_BYTES, getReadableBytes, groupBySize } from "../../data/keys/key-batches.ts";
+import { MAX_KEY_BYTES } from "../../data/keys/memory-policy.ts";
+import { countRoom, waitForOneReplica } from "../../data/keys/pace-copy.ts";
+import { replaceUnchangedKeys, type Replacement, type ReplaceResult } from "../../data/keys/replace-keys.ts";
+import { readMasterValues, type ReplacedValuesWriter } from "../../data/keys/replaced-values.ts";
 import { formatUndoMarker } from "./earlier-undos.ts";
 import type { LoadedReplay } from "./replay.ts";
 import { MISSING, type PendingKey, type Unit } from "./tracked-keys.ts";

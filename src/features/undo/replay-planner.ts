@@ -2,7 +2,7 @@ import { createRefusalError } from "../../base/errors.ts";
 import { escapeName } from "../../base/untrusted-names.ts";
 import type { Advice } from "../../base/remedy.ts";
 import { isDataWrite } from "../../redis/command-table.ts";
-import { formatArchiveTime } from "../archive/archive-chain.ts";
+import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
 import {
   getKeyId,
   getWriteKeys,

@@ -1,7 +1,7 @@
 import { UsageError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/units.ts";
 import type { CliOptions } from "../../terminal/options.ts";
-import { MAX_KEY_BYTES } from "../restore/keys/memory-policy.ts";
+import { MAX_KEY_BYTES } from "../../data/keys/memory-policy.ts";
 
 /** Why an undo leaves a key alone. Each text continues "left alone, because". */
 export const SKIP_REASONS = {

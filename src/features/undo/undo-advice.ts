@@ -2,8 +2,8 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
 import { matchesKeyPattern } from "../../redis/key-pattern.ts";
-import { formatArchiveTime } from "../archive/archive-chain.ts";
-import { formatKeyOptions } from "../restore/keys/key-options.ts";
+import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
+import { formatKeyOptions } from "../../terminal/recovery/key-options.ts";
 import { isCopied, listGenerations, type Flush } from "./generations.ts";
 import { ACCEPTANCES, type Acceptance, type SkipReason } from "./skip-reasons.ts";
 import type { ReasonFacts } from "./undo-tally.ts";

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { escapeKeyName, escapeName } from "../../base/untrusted-names.ts";
-import { formatArchiveTime } from "../archive/archive-chain.ts";
-import { PrefixCounter, type PrefixCount } from "../restore/keys/key-prefixes.ts";
+import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
+import { PrefixCounter, type PrefixCount } from "../../data/keys/key-prefixes.ts";
 import type { SkipReason } from "./skip-reasons.ts";
 import { MISSING, type ListedKey, type PendingKey, type TrackedKey } from "./tracked-keys.ts";
 import { formatCommand } from "./writes-json.ts";

@@ -8,24 +8,24 @@ import { appendHistory, withLease, withNodeConnection, type Context } from "../.
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { withoutOwnOperation } from "../../engine/preconditions.ts";
-import { formatArchiveTime } from "../archive/archive-chain.ts";
-import { BATCH_TIMEOUT_MS, readMasterMemory } from "../restore/keys/key-batches.ts";
-import { PrefixCounter, type PrefixCount } from "../restore/keys/key-prefixes.ts";
-import { getUsableBytes } from "../restore/keys/memory-policy.ts";
+import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
+import { BATCH_TIMEOUT_MS, readMasterMemory } from "../../data/keys/key-batches.ts";
+import { PrefixCounter, type PrefixCount } from "../../data/keys/key-prefixes.ts";
+import { getUsableBytes } from "../../data/keys/memory-policy.ts";
 import {
   countOnlineReplicas,
   createMasterFullError,
   describeStop,
   waitForAllReplicas,
   type CopyStop,
-} from "../restore/keys/pace-copy.ts";
-import { writeMarker } from "../restore/keys/replace-keys.ts";
-import { ReplacedValuesWriter, type SavedValues } from "../restore/keys/replaced-values.ts";
+} from "../../data/keys/pace-copy.ts";
+import { writeMarker } from "../../data/keys/replace-keys.ts";
+import { ReplacedValuesWriter, type SavedValues } from "../../data/keys/replaced-values.ts";
 import {
   assertNodesLoadPayloads,
   detectFailover,
   requireKeyRestoreMaster,
-} from "../restore/keys/restore-keys.ts";
+} from "../../data/keys/key-master.ts";
 import { getCommandWord } from "./archived-writes.ts";
 import { formatUndoMarker } from "./earlier-undos.ts";
 import { describeKey, type KeyExample } from "./key-examples.ts";

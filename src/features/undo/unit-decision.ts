@@ -1,4 +1,4 @@
-import { MAX_KEY_BYTES } from "../restore/keys/memory-policy.ts";
+import { MAX_KEY_BYTES } from "../../data/keys/memory-policy.ts";
 import type { Acceptance, SkipReason } from "./skip-reasons.ts";
 import type { ListedKey, PendingKey, TrackedKey, Unit } from "./tracked-keys.ts";
 

@@ -1,6 +1,6 @@
 import { toNamePattern } from "../../base/untrusted-names.ts";
 import { KeyGrouper } from "../../cluster/key-groups/key-grouper.ts";
-import type { RecoveryWindow } from "../archive/archive-chain.ts";
+import type { RecoveryWindow } from "../../data/archive/format/archive-chain.ts";
 import type { ArchivedWrite, KeyRef } from "./archived-writes.ts";
 
 /** The writes of one command to keys whose names have the same fixed parts. Times are in Unix ms. */

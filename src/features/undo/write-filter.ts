@@ -4,8 +4,8 @@ import type { RedisCommandTable } from "../../redis/command-table.ts";
 import { matchesKeyPattern } from "../../redis/key-pattern.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import { parseTimeArgument } from "../../terminal/time-options.ts";
-import { formatArchiveTime, type RecoveryWindow } from "../archive/archive-chain.ts";
-import { formatKeyOptions, parseDatabases, parsePatterns } from "../restore/keys/key-options.ts";
+import { formatArchiveTime, type RecoveryWindow } from "../../data/archive/format/archive-chain.ts";
+import { formatKeyOptions, parseDatabases, parsePatterns } from "../../terminal/recovery/key-options.ts";
 import { getCommandWord, type ArchivedWrite, type KeyRef } from "./archived-writes.ts";
 
 /** Selects writes by their second, and by their keys and commands. `from` and `until` (Unix ms) enclose all periods. */

@@ -12,14 +12,18 @@ import {
   listRecoveryWindows,
   type ArchiveChain,
   type RecoveryWindow,
-} from "../archive/archive-chain.ts";
-import { listChainSegments, readSegments } from "../archive/read-segments.ts";
-import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
-import { openLowPriorityBackupContext } from "../backup/open-backups.ts";
-import { DamagedBackupError, type FetchStoredFileRequest } from "../backup/verification/fetch-rdb.ts";
+} from "../../data/archive/format/archive-chain.ts";
+import { listChainSegments, readSegments } from "../../data/archive/read/read-segments.ts";
+import { readAgeIdentities } from "../../data/store/encoding/backup-encoding.ts";
+import { openLowPriorityBackupContext } from "../../terminal/recovery/open-backups.ts";
+import { DamagedBackupError, type FetchStoredFileRequest } from "../../data/store/checked-download.ts";
 import { createWriteScanner, getWriteKeys, type ArchivedWrite, type KeyRef } from "./archived-writes.ts";
-import { readOwnChains } from "./own-chains.ts";
-import { dividePeriod, selectPeriodSegments, type ChainPeriod } from "./plan-reading.ts";
+import { readOwnChains } from "../../data/archive/read/own-chains.ts";
+import {
+  dividePeriod,
+  selectPeriodSegments,
+  type ChainPeriod,
+} from "../../data/archive/read/plan-reading.ts";
 import { formatWrite, renderWriteCounts } from "./render-writes.ts";
 import { WriteCounter } from "./write-counter.ts";
 import {

@@ -1,7 +1,11 @@
 import { isUtf8 } from "node:buffer";
 import type { JsonHeader } from "../../base/json-header.ts";
 import { escapeKeyName, escapeName } from "../../base/untrusted-names.ts";
-import { formatArchiveTime, toWindowJson, type RecoveryWindow } from "../archive/archive-chain.ts";
+import {
+  formatArchiveTime,
+  toWindowJson,
+  type RecoveryWindow,
+} from "../../data/archive/format/archive-chain.ts";
 import type { ArchivedWrite, KeyRef } from "./archived-writes.ts";
 import { findBursts, findRuns, type Burst, type WriteCounter, type WriteGroup } from "./write-counter.ts";
 

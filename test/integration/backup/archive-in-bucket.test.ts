@@ -1,10 +1,10 @@
 import { Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { DAY_MS } from "../../../src/base/units.ts";
-import { listRecoveryWindows } from "../../../src/features/archive/archive-chain.ts";
-import { readAofChainCatalog, writeAofChainManifest } from "../../../src/features/archive/chain-store.ts";
-import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
-import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
+import { listRecoveryWindows } from "../../../src/data/archive/format/archive-chain.ts";
+import { readAofChainCatalog, writeAofChainManifest } from "../../../src/data/archive/format/chain-store.ts";
+import { loadBackupOwnerIdentity } from "../../../src/data/catalog/backup-ownership.ts";
+import { openS3Store } from "../../../src/data/store/open-store.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { formatArchiveTime } from "../../../src/features/archive/archive-chain.ts";
+import { formatArchiveTime } from "../../../src/data/archive/format/archive-chain.ts";
 import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
-import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
+import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
+import { openS3Store } from "../../../src/data/store/open-store.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { TEST_BUCKET, createS3Settings, stubAwsCredentials } from "../../support/s3-fixtures.ts";

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
+import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { TEST_BUCKET, stubAwsCredentials } from "../../support/s3-fixtures.ts";

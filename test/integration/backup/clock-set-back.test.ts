@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
-import { archiveAof } from "../../../src/features/archive/archive-aof.ts";
-import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
+import { archiveAof } from "../../../src/data/archive/write/archive-aof.ts";
+import { DirectoryBackupStore } from "../../../src/data/store/directory-store.ts";
 import { runVedetteSync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { ShiftedClock } from "../../support/shifted-clock.ts";

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { listOpenIncidents, toIncidentJson } from "../../../src/cluster/incident.ts";
-import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
+import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
 import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
 import { getScheduledRunRecord } from "../../../src/state/state-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";

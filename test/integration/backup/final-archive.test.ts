@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmdirSync } from "nod
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { withNodeConnection } from "../../../src/engine/context.ts";
-import { parseArchiveChainManifest } from "../../../src/features/archive/archive-chain.ts";
+import { parseArchiveChainManifest } from "../../../src/data/archive/format/archive-chain.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";

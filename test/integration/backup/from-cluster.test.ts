@@ -10,7 +10,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
-import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
+import { openS3Store } from "../../../src/data/store/open-store.ts";
 import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteAsync } from "../../support/cli.ts";

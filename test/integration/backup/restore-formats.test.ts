@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { withScratchServer } from "../../../src/features/backup/verification/scratch-server.ts";
+import { withScratchServer } from "../../../src/data/scratch/scratch-server.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";

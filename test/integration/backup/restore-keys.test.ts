@@ -6,8 +6,8 @@ import {
   type KeyRestorePlan,
   type KeyRestoreResult,
 } from "../../../src/features/restore/keys/restore-keys.ts";
-import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
-import { openBackupStore } from "../../../src/features/backup/store/open-store.ts";
+import { loadBackupOwnerIdentity } from "../../../src/data/catalog/backup-ownership.ts";
+import { openBackupStore } from "../../../src/data/store/open-store.ts";
 import { queryInfo, type RedisConnection } from "../../../src/redis/connection.ts";
 import { getMemoryInfo } from "../../../src/redis/info.ts";
 import { withUnlockedTempDir } from "../../../src/runtimes/shared/node-data/work-dir.ts";

@@ -6,16 +6,16 @@ import { pipeline, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { describeError } from "../../../src/base/errors.ts";
-import { findBackup, readBackupCatalog } from "../../../src/features/backup/catalog/backup-catalog.ts";
-import type { BackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
+import { findBackup, readBackupCatalog } from "../../../src/data/catalog/backup-catalog.ts";
+import type { BackupOwnerIdentity } from "../../../src/data/catalog/backup-ownership.ts";
 import {
   isStoreError,
   isStoreOutage,
   StoreFileMissingError,
   type BackupStore,
-} from "../../../src/features/backup/store/backup-store.ts";
+} from "../../../src/data/store/backup-store.ts";
 import { createManifestFixture } from "../../support/backup-manifest.ts";
-import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
+import { openS3Store } from "../../../src/data/store/open-store.ts";
 import {
   TEST_BUCKET,
   expectVedetteError,

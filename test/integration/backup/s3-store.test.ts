@@ -4,8 +4,8 @@ import { buffer } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { systemClock, type Clock } from "../../../src/base/clock.ts";
 import { describeError, VedetteError } from "../../../src/base/errors.ts";
-import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
-import type { BackupStore } from "../../../src/features/backup/store/backup-store.ts";
+import { openS3Store } from "../../../src/data/store/open-store.ts";
+import type { BackupStore } from "../../../src/data/store/backup-store.ts";
 import type { S3Settings } from "../../../src/config/s3-url.ts";
 import {
   TEST_BUCKET,

@@ -9,7 +9,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
-import { readSafetyCopyCatalog } from "../../../src/features/safety-copies/copy-catalog.ts";
+import { readSafetyCopyCatalog } from "../../../src/data/copies/copy-catalog.ts";
 import { renderSafetyCopiesSection } from "../../../src/features/safety-copies/render-copies.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { LocalNodeDataFileManager } from "../../../src/runtimes/local/local-data.ts";

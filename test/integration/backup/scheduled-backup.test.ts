@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
-import { parseBackupManifest } from "../../../src/features/backup/backup-manifest.ts";
+import { parseBackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
 import { readText } from "../../../src/state/state-files.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { encryptPart } from "../../../src/features/backup/credentials/credentials-format.ts";
+import { encryptPart } from "../../../src/data/catalog/credentials-format.ts";
 import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteWithEnv } from "../../support/cli.ts";
 import { HELM_BINARY } from "../../support/kubernetes-cluster.ts";

@@ -1,7 +1,7 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { formatArchiveTime } from "../../../src/features/archive/archive-chain.ts";
+import { formatArchiveTime } from "../../../src/data/archive/format/archive-chain.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";

@@ -13,17 +13,16 @@ import {
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
-import { withScratchServer } from "../../../src/features/backup/verification/scratch-server.ts";
+import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
+import { withScratchServer } from "../../../src/data/scratch/scratch-server.ts";
 import { switchOverBeforeRestart } from "../../../src/features/lifecycle/rolling-restart.ts";
 import { planRestore, restoreOperation } from "../../../src/features/restore/restore.ts";
 import { rollBackRestoreOperation } from "../../../src/features/restore/finish-restore.ts";
-import type { RestoreRecord } from "../../../src/state/restore-record.ts";
+import { type RestoreRecord, RESTORE_RECORD } from "../../../src/state/restore-record.ts";
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const shared = useSharedCluster(() => LiveCluster.createAndStart("", { supervisor: true }));

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from "vitest";
 import { listRedisCliReplicaHosts, listStaleSentinelEntries } from "../../../src/cluster/sentinel-entries.ts";
-import { AofScanner } from "../../../src/redis/aof-format.ts";
+import { AofScanner } from "../../../src/data/commands/aof-scanner.ts";
 import { scanBacklog } from "../../../src/features/lost-writes/record-divergence.ts";
 import { switchover } from "../../../src/features/failover/switchover/switchover.ts";
 import { readFailoverLog } from "../../../src/state/failover-log.ts";

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { NodeId } from "../../../src/config/topology.ts";
 import { requireNode, withNodeConnection } from "../../../src/engine/context.ts";
-import { listSafetyCopies } from "../../../src/features/safety-copies/stored-copies.ts";
+import { listSafetyCopies } from "../../../src/data/copies/stored-copies.ts";
 import { LocalNodeDataFileManager } from "../../../src/runtimes/local/local-data.ts";
 import { readFailoverLog } from "../../../src/state/failover-log.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";

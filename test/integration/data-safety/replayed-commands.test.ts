@@ -3,11 +3,11 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import type { Incident } from "../../../src/cluster/incident.ts";
-import { archiveAof } from "../../../src/features/archive/archive-aof.ts";
-import { formatArchiveTime } from "../../../src/features/archive/archive-chain.ts";
-import { readAofChainCatalog, writeAofChainManifest } from "../../../src/features/archive/chain-store.ts";
-import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
-import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
+import { archiveAof } from "../../../src/data/archive/write/archive-aof.ts";
+import { formatArchiveTime } from "../../../src/data/archive/format/archive-chain.ts";
+import { readAofChainCatalog, writeAofChainManifest } from "../../../src/data/archive/format/chain-store.ts";
+import { loadBackupOwnerIdentity } from "../../../src/data/catalog/backup-ownership.ts";
+import { DirectoryBackupStore } from "../../../src/data/store/directory-store.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";

@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { forcePromotion } from "../../../src/features/failover/promotion/force-promotion.ts";
-import { parseAofManifest } from "../../../src/redis/aof-format.ts";
+import { parseAofManifest } from "../../../src/redis/aof-manifest.ts";
 import { runVedetteInProcess, runVedetteSync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
 import { createBackup } from "../../../src/features/backup/create-backup.ts";
-import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
+import { DirectoryBackupStore } from "../../../src/data/store/directory-store.ts";
 import { runBenchmark } from "../../../src/features/drills/benchmark/benchmark.ts";
 import { parseBenchmarkSettings } from "../../../src/features/drills/benchmark/benchmark-plan.ts";
 import { previewFlush, flushAll } from "../../../src/features/lifecycle/flush-all.ts";

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { readHistoryFile } from "../../../src/state/history-file.ts";
-import type { ReceivedSentinelEvent } from "../../../src/features/history/sentinel-subscription.ts";
+import type { ReceivedSentinelEvent } from "../../../src/engine/sentinel-subscription.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { watchSentinels } from "../../support/watch-sentinels.ts";
 import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";

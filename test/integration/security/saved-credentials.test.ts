@@ -2,8 +2,8 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, write
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { expect, it, onTestFinished } from "vitest";
-import { loadSavedCredentials } from "../../../src/features/backup/credentials/load-credentials.ts";
-import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
+import { loadSavedCredentials } from "../../../src/features/credentials/load-credentials.ts";
+import { DirectoryBackupStore } from "../../../src/data/store/directory-store.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
 import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";

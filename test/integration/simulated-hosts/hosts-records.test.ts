@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
-import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
+import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
 import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { FAILOVER_PAUSE_RECORD, SWITCHOVER_SCHEDULE_RECORD } from "../../../src/state/state-records.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";

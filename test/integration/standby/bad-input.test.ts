@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { expect, it } from "vitest";
-import type { ArchiveChain } from "../../../src/features/archive/archive-chain.ts";
+import type { ArchiveChain } from "../../../src/data/archive/format/archive-chain.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";

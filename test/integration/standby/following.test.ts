@@ -1,9 +1,9 @@
 import { execFileSync } from "node:child_process";
 import { expect, it } from "vitest";
 import { DAY_MS } from "../../../src/base/units.ts";
-import { withArchiveLock } from "../../../src/features/archive/archive-run.ts";
-import { writeAofChainManifest } from "../../../src/features/archive/chain-store.ts";
-import { openBackupStore } from "../../../src/features/backup/store/open-store.ts";
+import { withArchiveLock } from "../../../src/data/archive/write/archive-run.ts";
+import { writeAofChainManifest } from "../../../src/data/archive/format/chain-store.ts";
+import { openBackupStore } from "../../../src/data/store/open-store.ts";
 import { readAllTypes, writeAllTypes } from "../../support/all-types.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
-import { formatOriginName } from "../../../src/features/backup/catalog/backup-ownership.ts";
+import { formatOriginName } from "../../../src/data/catalog/backup-ownership.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";

@@ -7,7 +7,7 @@ import { getTlsFiles } from "../../../src/config/settings/security-settings.ts";
 import { listAllNodes } from "../../../src/config/topology.ts";
 import { withLease } from "../../../src/engine/context.ts";
 import { rollBackAdoption } from "../../../src/features/adopt/adoption-rollback.ts";
-import { readCurrentCredentials } from "../../../src/features/backup/credentials/save-credentials.ts";
+import { readCurrentCredentials } from "../../../src/data/catalog/save-credentials.ts";
 import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { tryNodeCommand } from "../../support/access-probes.ts";
 import { issueCertificateChain, writeCertificateFiles } from "../../support/certificate-chain.ts";

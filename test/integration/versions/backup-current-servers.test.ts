@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { listRecoveryWindows } from "../../../src/features/archive/archive-chain.ts";
-import { readAofChainCatalog } from "../../../src/features/archive/chain-store.ts";
-import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
-import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
-import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
+import { listRecoveryWindows } from "../../../src/data/archive/format/archive-chain.ts";
+import { readAofChainCatalog } from "../../../src/data/archive/format/chain-store.ts";
+import { loadBackupOwnerIdentity } from "../../../src/data/catalog/backup-ownership.ts";
+import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
+import { DirectoryBackupStore } from "../../../src/data/store/directory-store.ts";
 import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { CURRENT_SERVERS, REDIS_8 } from "../../support/current-servers.ts";

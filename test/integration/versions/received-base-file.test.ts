@@ -11,7 +11,7 @@ import { dirname, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
-import { parseAofManifest } from "../../../src/redis/aof-format.ts";
+import { parseAofManifest } from "../../../src/redis/aof-manifest.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { VALKEY_9 } from "../../support/current-servers.ts";

@@ -35,7 +35,7 @@ it("tests every command that the source code sends to data nodes", () => {
   const testedCommands = listConfigTests(topology, NO_SECRETS)
     .map((test) => renderConfigTestFiles(topology, test, NO_SECRETS).get("first") ?? "")
     .join("");
-  const files = ["src/engine", "src/features", "src/supervisor", "src/cluster"].flatMap((dir) =>
+  const files = ["src/engine", "src/data", "src/features", "src/supervisor", "src/cluster"].flatMap((dir) =>
     readdirSync(dir, { recursive: true, encoding: "utf8" }).map((name) => `${dir}/${name}`),
   );
   const sent = files

@@ -1,6 +1,6 @@
 import { open, stat } from "node:fs/promises";
 import { getErrorCode } from "../../../base/errors.ts";
-import { toNamePattern } from "../../../base/untrusted-names.ts";
+import { toNamePattern, toUnicodeEscape } from "../../../base/untrusted-names.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
 import { inferTimeZoneShiftMs } from "../../history/cluster-logs.ts";
 import type { Context } from "../../../engine/context.ts";
@@ -10,7 +10,6 @@ import {
   toCollectedBundleFiles,
   type CollectedBundleFiles,
 } from "./bundle-file.ts";
-import { toUnicodeEscape } from "../../../terminal/colors.ts";
 import { pluralize, formatBytes } from "../../../base/units.ts";
 
 /**

@@ -5,7 +5,7 @@ import { findNodeByAddress, type NodeId } from "../../../config/topology.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
 import { ErrorDeduplicator } from "../../../engine/supervisor-task.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { isEventForCluster, type ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
+import { isEventForCluster, type ReceivedSentinelEvent } from "../../../engine/sentinel-subscription.ts";
 import { getRetryDelayMs, WRITE_PAUSE_MS } from "../promotion/pending-demotion.ts";
 import type { SplitBrainGuard } from "../split-brain-guard.ts";
 import { decideEarlyPause } from "./early-pause-decision.ts";

@@ -1,7 +1,7 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
-import { SentinelSubscription, type ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
+import { SentinelSubscription, type ReceivedSentinelEvent } from "../../../engine/sentinel-subscription.ts";
 import type { SentinelMajorityMaster } from "../stale-master-decision.ts";
 import { SplitBrainGuard, type SplitBrainGuardEvents } from "../split-brain-guard.ts";
 import { EarlyWritePause } from "./early-pause.ts";

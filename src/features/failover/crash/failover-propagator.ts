@@ -9,7 +9,7 @@ import {
   FAILOVER_COMMAND_TIMEOUT_MS,
   propagateFailover,
 } from "../promotion/propagate-failover.ts";
-import type { ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
+import type { ReceivedSentinelEvent } from "../../../engine/sentinel-subscription.ts";
 import { parseSentinelMaster, parseSentinelPeriods } from "../../../redis/sentinel-replies.ts";
 import { findNodeByAddress, type NodeId, type SentinelNode } from "../../../config/topology.ts";
 import {

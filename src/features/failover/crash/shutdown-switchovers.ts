@@ -5,7 +5,7 @@ import { canControlNodes, withNodeConnection, type ObservingContext } from "../.
 import { queryInfo } from "../../../redis/connection.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { HistoryEvent } from "../../../state/history-file.ts";
-import type { ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
+import type { ReceivedSentinelEvent } from "../../../engine/sentinel-subscription.ts";
 import { hasBegunSwitchover, hasLosslessMarker } from "../shutdown-markers.ts";
 import {
   applySentinelEvent,

@@ -1,7 +1,7 @@
 import { UsageError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import { formatDuration, formatZonedTime } from "../../../base/units.ts";
+import { formatDuration, formatZonedTime, formatAge } from "../../../base/units.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
 import { formatSwitchoverSchedule, SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
 import { requireNode } from "../../../engine/context.ts";
@@ -13,7 +13,6 @@ import { openContext } from "../../../terminal/open-context.ts";
 import { renderPlanSteps } from "../../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../../terminal/run-operation.ts";
 import { renderTable, alignRight } from "../../../terminal/table.ts";
-import { formatAge } from "../../../terminal/text-format.ts";
 import type { SwitchoverPlan } from "./plan-switchover.ts";
 import { runSwitchoverIfDue } from "./run-scheduled-switchover.ts";
 import {

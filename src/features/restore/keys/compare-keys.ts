@@ -5,8 +5,8 @@ import { escapeKeyName } from "../../../base/untrusted-names.ts";
 import type { RedisCommand, RedisConnection } from "../../../redis/connection.ts";
 import { matchesKeyPattern } from "../../../redis/key-pattern.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { sumKeyCounts } from "../../backup/backup-manifest.ts";
-import { compareValues, type ValueComparison } from "./compare-values.ts";
+import { sumKeyCounts } from "../../../data/catalog/backup-manifest.ts";
+import { compareValues, type ValueComparison } from "../../../data/keys/compare-values.ts";
 import {
   BATCH_BYTES,
   BATCH_KEYS,
@@ -16,8 +16,8 @@ import {
   getReadableBytes,
   sendBatchOrThrow,
   type StoredKey,
-} from "./key-batches.ts";
-import { PrefixCounter, type PrefixCount } from "./key-prefixes.ts";
+} from "../../../data/keys/key-batches.ts";
+import { PrefixCounter, type PrefixCount } from "../../../data/keys/key-prefixes.ts";
 import type { KeySource } from "./key-source.ts";
 
 /** How a key of the source compares with the master's key: its value, and its expiry time. */

@@ -12,8 +12,8 @@ import {
   groupBySize,
   sendBatchOrThrow,
   type StoredKey,
-} from "./key-batches.ts";
-import { MAX_KEY_BYTES } from "./memory-policy.ts";
+} from "../../../data/keys/key-batches.ts";
+import { MAX_KEY_BYTES } from "../../../data/keys/memory-policy.ts";
 import {
   countOnlineReplicas,
   describeStop,
@@ -21,9 +21,9 @@ import {
   waitForAllReplicas,
   waitForOneReplica,
   type CopyStop,
-} from "./pace-copy.ts";
-import { REPAIR_MARKER, replaceUnchangedKeys } from "./replace-keys.ts";
-import { readMasterValues, type ReplacedValuesWriter } from "./replaced-values.ts";
+} from "../../../data/keys/pace-copy.ts";
+import { REPAIR_MARKER, replaceUnchangedKeys } from "../../../data/keys/replace-keys.ts";
+import { readMasterValues, type ReplacedValuesWriter } from "../../../data/keys/replaced-values.ts";
 
 /** What happened to the keys that a plan selected. The counts add up to that number. */
 export interface KeyCopyOutcome {

@@ -4,15 +4,16 @@ import type { Release } from "../../../cluster/version-compatibility.ts";
 import { parseRdbCheckResult, runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getServerInfo } from "../../../redis/info.ts";
-import { sumKeyCounts, type BackupManifest, type KeyCounts } from "../../backup/backup-manifest.ts";
-import { parseKeyCounts } from "../../backup/rdb-snapshot.ts";
-import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT } from "../fetch-restore-rdb.ts";
+import { sumKeyCounts, type BackupManifest, type KeyCounts } from "../../../data/catalog/backup-manifest.ts";
+import { parseKeyCounts } from "../../../data/catalog/key-counts.ts";
+import { fetchRestoreRdb } from "../fetch-restore-rdb.ts";
+import { SCRATCH_DATABASE_COUNT } from "../../../data/scratch/load-settings.ts";
 import { prepareRestoreSource } from "../prepare-restore-source.ts";
 import { listSourceWarnings, type FetchedRdb, type RestoreSourceRequest } from "../restore-source.ts";
 import { throwWithFormat } from "../unsupported-formats.ts";
-import { InsufficientMemoryError } from "../../backup/verification/scratch-memory.ts";
-import { withScratchServer } from "../../backup/verification/scratch-server.ts";
-import { compareWithExpected } from "../../backup/verification/verify-rdb.ts";
+import { InsufficientMemoryError } from "../../../data/scratch/scratch-memory.ts";
+import { withScratchServer } from "../../../data/scratch/scratch-server.ts";
+import { compareWithExpected } from "../../../data/scratch/verify-rdb.ts";
 
 /** The data of a restore source in a running scratch server. */
 export interface KeySource {

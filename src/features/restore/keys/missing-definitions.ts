@@ -1,6 +1,6 @@
 import { escapeName } from "../../../base/untrusted-names.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
-import { sendBatch } from "./key-batches.ts";
+import { sendBatch } from "../../../data/keys/key-batches.ts";
 
 /** The names of a server's data that is not stored in keys. */
 export interface Definitions {

@@ -1,21 +1,19 @@
 import prettyMs from "pretty-ms";
 import { formatAdvice } from "../../../base/program-name.ts";
-import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../../base/remedy.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { shortenName } from "../../../base/untrusted-names.ts";
-import { formatBytes, formatUtcTime, pluralize } from "../../../base/units.ts";
+import { formatBytes, pluralize } from "../../../base/units.ts";
 import type { Colors } from "../../../terminal/colors.ts";
-import { alignRight, renderTable } from "../../../terminal/table.ts";
 import { KEY_STATES, type KeyState } from "./compare-keys.ts";
-import type { KeyCopyOutcome } from "./copy-keys.ts";
-import { MAX_KEY_BYTES } from "./memory-policy.ts";
-import { renderPrefixCounts } from "./key-prefixes.ts";
-import type { SavedValues } from "./replaced-values.ts";
+import { MAX_KEY_BYTES } from "../../../data/keys/memory-policy.ts";
+import { renderPrefixCounts } from "../../../data/keys/key-prefixes.ts";
 import {
   countKeysToCopy,
   isKeyRestoreIncomplete,
   type KeyRestorePlan,
   type KeyRestoreResult,
 } from "./restore-keys.ts";
+import { STOP_ADVICE, renderSavedValues } from "../../../terminal/recovery/render-saved-values.ts";
 
 /** From this size (bytes), clients notice how long the master takes to restore one key. */
 const BLOCKING_KEY_BYTES = 10 * 1024 * 1024;
@@ -98,35 +96,6 @@ function describeNotRestored({ notRestored }: Pick<KeyRestorePlan, "notRestored"
     searchIndexes.length > 0 &&
       `A key restore does not bring back these search indexes: ${searchIndexes.join(", ")}. Create them again with FT.CREATE, or restore all data.`,
   ].filter((line) => line !== false);
-}
-
-export const STOP_ADVICE: Record<NonNullable<KeyCopyOutcome["stopped"]>["cause"], Advice> = {
-  memory: advise`raise ${setting("redis.config.maxmemory")} in ${CONFIG_FILE} and run ${APPLY_CONFIG}, or delete other keys; then run the command again`,
-  failover: advise`run the command again when ${vedette`status`} shows a master`,
-  interrupted: "run the command again",
-  error: advise`fix the cause (see ${vedette`status`}), then run the command again`,
-};
-
-/** Renders how to get back the values that a command has replaced. */
-export function renderSavedValues(saved: SavedValues | null): string[] {
-  if (saved === null) return [];
-  const command = formatAdvice(vedette`restore ${saved.id} --keys ${"*"} --overwrite`);
-  return [
-    `the previous values are saved until ${formatUtcTime(Date.parse(saved.expiresAt))}; to get them back in place of any later writes to those keys, run ${command}`,
-  ];
-}
-
-/** Renders the section of `vedette backup list` about saved values. Returns an empty string if there are none. */
-export function renderSavedValuesSection(entries: readonly SavedValues[]): string {
-  const rows = entries.map(({ id, keys, bytes, expiresAt, cause }) => [
-    id,
-    String(keys),
-    formatBytes(bytes),
-    formatUtcTime(Date.parse(expiresAt)),
-    cause,
-  ]);
-  const headers = ["SAVED VALUES", alignRight("KEYS"), alignRight("SIZE"), "EXPIRES", "REPLACED BY"];
-  return rows.length === 0 ? "" : `\n\n${renderTable(headers, rows).join("\n")}`;
 }
 
 /** Renders what a key restore has copied, and why it left out any other keys. */

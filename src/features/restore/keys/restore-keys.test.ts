@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { RedisStatus } from "../../../cluster/snapshot.ts";
-import { assertNodesLoadPayloads } from "./restore-keys.ts";
+import { assertNodesLoadPayloads } from "../../../data/keys/key-master.ts";
 
 const createNode = (node: string, version: string | null) =>
   ({ node, product: "Redis", version }) as RedisStatus;

@@ -1,19 +1,12 @@
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { createRefusalError } from "../../../base/errors.ts";
-import { advise, vedette } from "../../../base/remedy.ts";
+import { vedette } from "../../../base/remedy.ts";
 import { pluralize } from "../../../base/units.ts";
-import { isBeingFailedOver } from "../../../cluster/cluster-view.ts";
-import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { canLoadRdb, formatRelease, type Release } from "../../../cluster/version-compatibility.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { appendHistory, withLease, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Operation } from "../../../engine/operation.ts";
-import {
-  assertOperationAllowed,
-  requireMajorityMasterNode,
-  withoutOwnOperation,
-} from "../../../engine/preconditions.ts";
+import { withoutOwnOperation } from "../../../engine/preconditions.ts";
 import {
   compareKeys,
   countUndeletedKeys,
@@ -22,11 +15,16 @@ import {
   type KeySelection,
 } from "./compare-keys.ts";
 import { copyKeys, createEmptyOutcome, type KeyCopyOutcome } from "./copy-keys.ts";
-import { BATCH_TIMEOUT_MS, readMasterMemory } from "./key-batches.ts";
-import { formatKeyOptions } from "./key-options.ts";
-import { getUsableBytes } from "./memory-policy.ts";
+import { BATCH_TIMEOUT_MS, readMasterMemory } from "../../../data/keys/key-batches.ts";
+import { formatKeyOptions } from "../../../terminal/recovery/key-options.ts";
+import { getUsableBytes } from "../../../data/keys/memory-policy.ts";
 import { listMissingDefinitions, type Definitions } from "./missing-definitions.ts";
-import { ReplacedValuesWriter, type SavedValues } from "./replaced-values.ts";
+import { ReplacedValuesWriter, type SavedValues } from "../../../data/keys/replaced-values.ts";
+import {
+  requireKeyRestoreMaster,
+  assertNodesLoadPayloads,
+  detectFailover,
+} from "../../../data/keys/key-master.ts";
 
 export interface KeyRestoreRequest extends Omit<KeyJob, "onProgress"> {
   /** `total` is 0 when the phase ends. */
@@ -133,29 +131,6 @@ export function isKeyRestoreIncomplete({ stopped, failed, kept, lostWrites }: Ke
   );
 }
 
-/** Returns the master, or throws if the cluster cannot accept keys now. */
-export function requireKeyRestoreMaster(ctx: Context, snapshot: Snapshot, action: string): NodeId {
-  assertOperationAllowed(ctx, snapshot, { operation: "restoreKeys" }, action);
-  return requireMajorityMasterNode(ctx, snapshot, action).id;
-}
-
-/**
- * Throws if a node cannot load the payloads of the scratch server, as during an upgrade. `RESTORE` is replicated
- * unchanged, so an older replica would reject it, and silently lack the keys.
- */
-export function assertNodesLoadPayloads(
-  { nodes }: Pick<Snapshot, "nodes">,
-  writer: Release,
-  action: string,
-): void {
-  const older = nodes.find((node) => node.version !== null && canLoadRdb(node, writer) === false);
-  if (older === undefined) return;
-  throw createRefusalError(
-    `${action}: ${older.node} runs ${formatRelease(older)}, which cannot load values from the installed ${formatRelease(writer)}; nothing was changed`,
-    advise`run ${vedette`upgrade`} so that every node runs the installed version, then retry`,
-  );
-}
-
 async function planKeyRestore(ctx: Context, request: KeyRestoreRequest): Promise<KeyRestorePlan> {
   const { source, patterns, overwrite, action } = request;
   const snapshot = await observeCluster(ctx);
@@ -226,16 +201,4 @@ async function copyPlannedKeys(
   const ok = outcome.stopped === null && outcome.failed === 0;
   await appendHistory(ctx, { kind: "operation", ok, cause, by: "vedette restore" });
   return outcome;
-}
-
-/** A replaced master accepts writes until it is demoted, so only the Sentinels can tell that the copied keys will stay. */
-export async function detectFailover(ctx: Context, master: NodeId): Promise<KeyCopyOutcome["stopped"]> {
-  const after = await observeCluster(ctx).catch(() => null);
-  const isSameMaster = after?.master?.node === master;
-  const isUp = after?.nodes.some(({ node, role }) => node === master && role === "master") === true;
-  if (isSameMaster && isUp && !isBeingFailedOver(after, master)) return null;
-  return {
-    cause: "failover",
-    message: `${master} is no longer confirmed as the master, so the last keys that it accepted may be lost`,
-  };
 }

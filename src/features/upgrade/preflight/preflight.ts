@@ -18,10 +18,10 @@ import {
 import { isInternalClientName } from "../../../config/client-names.ts";
 import { readReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 import { SWITCHOVER_RECORD } from "../../../state/switchover-record.ts";
-import { withScratchServer } from "../../backup/verification/scratch-server.ts";
+import { withScratchServer } from "../../../data/scratch/scratch-server.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { NO_COMMAND, parseClientList, parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
-import { getDatabaseCount, selectDataLoadingSettings } from "../../backup/verification/load-settings.ts";
+import { getDatabaseCount, selectDataLoadingSettings } from "../../../data/scratch/load-settings.ts";
 import {
   buildPreflightReport,
   type Migration,

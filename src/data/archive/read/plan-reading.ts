@@ -1,0 +1,121 @@
+// Which chains and segments to read: for a period's writes, and for an exact replay up to the present.
+import {
+  getLastArchivedFile,
+  hasWholeSecond,
+  parseIncrementNumber,
+  selectSegmentsUpTo,
+  type ArchiveChain,
+  type ChainSegment,
+  type RecoveryWindow,
+} from "../format/archive-chain.ts";
+
+/** The seconds to read from one chain, up to and including `until` (Unix ms). */
+export interface ChainPeriod extends RecoveryWindow {
+  chain: ArchiveChain;
+}
+
+const floorToSecond = (time: number): number => Math.floor(time / 1000) * 1000;
+
+/** Divides a period among the chains, so that each second comes from one chain, although chains overlap. */
+export function dividePeriod(chains: readonly ArchiveChain[], period: RecoveryWindow): ChainPeriod[] {
+  const spans = chains.map((chain) => ({
+    chain,
+    from: floorToSecond(chain.from),
+    until: floorToSecond(Math.min(chain.until, chain.damage?.from ?? Infinity)),
+  }));
+  const parts: ChainPeriod[] = [];
+  for (let next = period.from; next <= period.until;) {
+    // A chain lacks part of its first and its last second, so prefer one that began earlier and ends later.
+    const [best] = spans
+      .filter(({ from, until }) => until >= next && from <= Math.min(until, period.until))
+      .toSorted((a, b) => Math.max(a.from, next - 1) - Math.max(b.from, next - 1) || b.until - a.until);
+    if (best === undefined) break;
+    const isContinued = spans.some(({ from, until }) => from < best.until && until > best.until);
+    const from = Math.max(next, best.from);
+    const until = Math.min(period.until, Math.max(from, best.until - (isContinued ? 1_000 : 0)));
+    parts.push({ chain: best.chain, from, until });
+    next = until + 1_000;
+  }
+  return parts;
+}
+
+/**
+ * Returns the segments with the writes of a period, and the database that is selected at their start. An AOF selects a
+ * database only when it changes, so without a recorded one, they start at the beginning of that AOF file.
+ */
+export function selectPeriodSegments(
+  all: readonly ChainSegment[],
+  { from, until }: RecoveryWindow,
+): { segments: readonly ChainSegment[]; db: number | null } {
+  const segments = selectSegmentsUpTo(all, until);
+  const first = segments.findIndex(({ lastTime }) => lastTime !== null && lastTime * 1000 >= from);
+  if (first === -1) return { segments: [], db: null };
+  const start = segments.findLastIndex(
+    (segment, index) =>
+      index <= first && (index === 0 || segment.start === 0 || segments[index - 1]?.db !== undefined),
+  );
+  return { segments: segments.slice(start), db: segments[start - 1]?.db ?? null };
+}
+
+/** Returns the shortest sequence of chains that has every write from before `from` (Unix ms) up to the chain `activeId`, or null. */
+export function findReplayPath(
+  chains: readonly ArchiveChain[],
+  from: number,
+  activeId: string,
+): ArchiveChain[] | null {
+  return (
+    chains
+      .filter((chain) => hasWholeSecond(chain, from - 1_000))
+      .toSorted((a, b) => b.from - a.from)
+      .map((chain) => followChains(chains, chain, activeId))
+      .find((path) => path !== null) ?? null
+  );
+}
+
+/** Returns `first` and the chains that continue it byte for byte, up to the chain `activeId`. Null if there is a gap. */
+export function followChains(
+  chains: readonly ArchiveChain[],
+  first: ArchiveChain,
+  activeId: string,
+): ArchiveChain[] | null {
+  const path = [first];
+  for (let last = first; last.id !== activeId;) {
+    const previous = last;
+    const [next] = chains
+      .filter((chain) => !path.includes(chain) && continuesChain(previous, chain))
+      .toSorted((a, b) => Number(b.id === activeId) - Number(a.id === activeId) || b.until - a.until);
+    if (next === undefined) return null;
+    path.push((last = next));
+  }
+  return path;
+}
+
+/** Only the files of one server process can be joined, because each node's AOF has its own offsets. */
+function continuesChain(previous: ArchiveChain, next: ArchiveChain): boolean {
+  if (next.node !== previous.node || next.runId !== previous.runId || next.until < previous.until)
+    return false;
+  const lastFile = getLastArchivedFile(previous);
+  const overlaps =
+    next.first !== null &&
+    lastFile !== null &&
+    parseIncrementNumber(next.first) <= parseIncrementNumber(lastFile);
+  return overlaps || previous.successor === next.id;
+}
+
+/** The end of the commands that have been read: an AOF file of the node, and an offset in it. */
+export type AofPosition = Pick<ChainSegment, "aof" | "end">;
+
+/** Returns the segments that have commands after a position, and how many bytes of the first one precede it. */
+export function selectSegmentsAfter(
+  all: readonly ChainSegment[],
+  position: AofPosition | null,
+): { segments: readonly ChainSegment[]; skippedBytes: number } {
+  if (position === null) return { segments: all, skippedBytes: 0 };
+  const segments = all.filter(({ aof, end }) =>
+    aof === position.aof
+      ? end > position.end
+      : parseIncrementNumber(aof) > parseIncrementNumber(position.aof),
+  );
+  const [first] = segments;
+  return { segments, skippedBytes: first?.aof === position.aof ? position.end - first.start : 0 };
+}
