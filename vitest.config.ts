@@ -1,6 +1,6 @@
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { QuietReporter } from "./test/support/quiet-reporter.ts";
+import { QuietReporter } from "./test/support/runner/quiet-reporter.ts";
 import { SEPARATE_SUITES, TEST_AREAS, type TestArea } from "./test/test-areas.ts";
 import { TEST_START_ORDER } from "./test/test-order.ts";
 
@@ -49,7 +49,7 @@ const processTestOptions = {
   maxWorkers: 4,
   testTimeout: 240_000,
   hookTimeout: 240_000,
-  setupFiles: ["test/support/process-test-setup.ts"],
+  setupFiles: ["test/support/runner/process-test-setup.ts"],
   sequence: { groupOrder: 1 },
 };
 
@@ -68,7 +68,7 @@ function defineAreaProject([name, { include, exclude = [], workers, server, setu
       ...(workers !== undefined && { maxWorkers: workers, sequence: { groupOrder: 10 - workers } }),
       ...(server !== undefined && {
         env: { TEST_SERVER: server },
-        setupFiles: [...processTestOptions.setupFiles, "test/support/select-server.ts"],
+        setupFiles: [...processTestOptions.setupFiles, "test/support/runner/select-server.ts"],
       }),
       ...(setupFile !== undefined && { setupFiles: [...processTestOptions.setupFiles, setupFile] }),
     },
@@ -77,7 +77,7 @@ function defineAreaProject([name, { include, exclude = [], workers, server, setu
 
 export default defineConfig({
   test: {
-    globalSetup: "test/support/global-setup.ts",
+    globalSetup: "test/support/runner/global-setup.ts",
     reporters: [new QuietReporter()],
     sequence: { sequencer: UnitFirstSequencer },
     projects: [

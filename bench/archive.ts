@@ -5,7 +5,7 @@ import { getLastArchivedCommandTime } from "../src/data/archive/format/archive-c
 import { readAofChainManifest } from "../src/data/archive/format/chain-store.ts";
 import { openS3Store } from "../src/data/store/open-store.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../src/state/state-records.ts";
-import { S3Proxy } from "../test/support/s3-proxy.ts";
+import { S3Proxy } from "../test/support/recovery/s3-proxy.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { BUCKET, startMinio } from "./minio.ts";

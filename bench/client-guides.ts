@@ -15,7 +15,7 @@ import {
   type ClientOutcome,
   type TrialCluster,
 } from "../test/support/client-examples/failover-trial.ts";
-import { ExampleClient } from "../test/support/example-client.ts";
+import { ExampleClient } from "../test/support/client-examples/example-client.ts";
 import { createMeasurement, median, type Measurement } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { partition } from "../test/support/host-faults.ts";
-import { HostWriters } from "../test/support/host-writers.ts";
-import { HostsCluster } from "../test/support/hosts-cluster.ts";
-import { HOST_NAMES, restoreHosts } from "../test/support/test-hosts.ts";
+import { partition } from "../test/support/hosts/host-faults.ts";
+import { HostWriters } from "../test/support/hosts/host-writers.ts";
+import { HostsCluster } from "../test/support/hosts/hosts-cluster.ts";
+import { HOST_NAMES, restoreHosts } from "../test/support/hosts/test-hosts.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import {
   canUseHosts,

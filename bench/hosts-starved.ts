@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { getDurabilityDirectives } from "../src/config/settings/durability.ts";
-import { HostWriters } from "../test/support/host-writers.ts";
-import { HostsCluster } from "../test/support/hosts-cluster.ts";
-import { controlHost, HOST_NAMES, restoreHosts, runScriptOnHost } from "../test/support/test-hosts.ts";
+import { HostWriters } from "../test/support/hosts/host-writers.ts";
+import { HostsCluster } from "../test/support/hosts/hosts-cluster.ts";
+import { controlHost, HOST_NAMES, restoreHosts, runScriptOnHost } from "../test/support/hosts/test-hosts.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import {
   canUseHosts,

@@ -1,8 +1,13 @@
 import { getMemoryInfo, parseInfo } from "../src/redis/info.ts";
-import { signalDataNode } from "../test/support/host-faults.ts";
-import { getWriterTarget, HostWriters, type WriterTarget } from "../test/support/host-writers.ts";
-import type { HostsCluster } from "../test/support/hosts-cluster.ts";
-import { CAN_INJECT_FAULTS, HOST_NAMES, runOnHost, runScriptOnHost } from "../test/support/test-hosts.ts";
+import { signalDataNode } from "../test/support/hosts/host-faults.ts";
+import { getWriterTarget, HostWriters, type WriterTarget } from "../test/support/hosts/host-writers.ts";
+import type { HostsCluster } from "../test/support/hosts/hosts-cluster.ts";
+import {
+  CAN_INJECT_FAULTS,
+  HOST_NAMES,
+  runOnHost,
+  runScriptOnHost,
+} from "../test/support/hosts/test-hosts.ts";
 import { waitFor } from "../test/support/wait-timeout.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import { FILL_SCRIPT } from "./mixed-data.ts";

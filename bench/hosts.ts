@@ -1,6 +1,6 @@
-import { cutPower } from "../test/support/host-faults.ts";
-import { HostsCluster } from "../test/support/hosts-cluster.ts";
-import { controlHost, restoreHosts } from "../test/support/test-hosts.ts";
+import { cutPower } from "../test/support/hosts/host-faults.ts";
+import { HostsCluster } from "../test/support/hosts/hosts-cluster.ts";
+import { controlHost, restoreHosts } from "../test/support/hosts/test-hosts.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import {
   canUseHosts,

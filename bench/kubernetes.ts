@@ -1,9 +1,9 @@
-import { CERT_MANAGER_DEFAULTS, issueCertificateChain } from "../test/support/certificate-chain.ts";
+import { CERT_MANAGER_DEFAULTS, issueCertificateChain } from "../test/support/tls/certificate-chain.ts";
 import {
   KubernetesCluster,
   NODE_CONTROL_COMMAND,
   retryUntilResolved,
-} from "../test/support/kubernetes-cluster.ts";
+} from "../test/support/kubernetes/kubernetes-cluster.ts";
 import {
   createClientPods,
   PodWriter,
@@ -11,7 +11,7 @@ import {
   measureWritesInNodeOutage,
   type ClientPath,
   type PodWriteReport,
-} from "../test/support/pod-writer.ts";
+} from "../test/support/kubernetes/pod-writer.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import { PRODUCTION_VALUES, PRODUCTION_YAML } from "./production-settings.ts";

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
-import { putSelectedServerOnPath } from "../test/support/current-servers.ts";
+import { putSelectedServerOnPath } from "../test/support/servers/current-servers.ts";
 import { benchSupervisorRestart } from "./supervisor-restart.ts";
 import { benchAgedCluster } from "./aged.ts";
 import { benchArchive } from "./archive.ts";

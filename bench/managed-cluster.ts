@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Secrets } from "../src/runtimes/interface/credentials.ts";
 import { ensureSecrets, readSecrets } from "../src/runtimes/control-plane/secrets/cluster-secrets.ts";
-import { listConvergenceIssues } from "../src/cluster/convergence.ts";
+import { listConvergenceIssues } from "../src/cluster/availability/convergence.ts";
 import type { AuxServiceStatus, Snapshot } from "../src/cluster/snapshot.ts";
 import { createContext, type Context } from "../src/engine/context.ts";
 import { observeCluster } from "../src/engine/observe-cluster.ts";
@@ -20,7 +20,7 @@ import type { WriteLoad } from "./write-load.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import type { SupervisableRuntime } from "../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../src/runtimes/interface/aux-service-host.ts";
-import { withoutDefaultBackups } from "../test/support/backup-yaml.ts";
+import { withoutDefaultBackups } from "../test/support/recovery/backup-yaml.ts";
 
 /** The number of ports that one cluster uses: four for Redis nodes, followed by three for Sentinels. */
 export const PORTS_PER_CLUSTER = 7;

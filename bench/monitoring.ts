@@ -4,7 +4,7 @@ import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
 import { getProcessUsage } from "./process-usage.ts";
 import { listAuxServices, getMonitoringUrl } from "../src/config/aux-services.ts";
 import { DEFAULT_SCRAPE_INTERVAL_MS } from "../src/config/settings/monitoring-settings.ts";
-import { startWebhookSink } from "../test/support/notification-sinks.ts";
+import { startWebhookSink } from "../test/support/fakes/notification-sinks.ts";
 import { measureTimeUntil } from "./unmanaged-cluster.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";

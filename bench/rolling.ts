@@ -1,13 +1,13 @@
 import { dirname, join } from "node:path";
 import { NO_CREDENTIALS } from "../src/redis/access.ts";
 import { requireBinary } from "../src/runtimes/control-plane/processes/binaries.ts";
-import { installFakeNextVersion } from "../test/support/fake-next-version.ts";
-import { StandaloneServer } from "../test/support/standalone-server.ts";
+import { installFakeNextVersion } from "../test/support/servers/fake-next-version.ts";
+import { StandaloneServer } from "../test/support/servers/standalone-server.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import { fillWithMixedData } from "./mixed-data.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
-import { StickyLoad } from "../test/support/sticky-load.ts";
+import { StickyLoad } from "../test/support/load/sticky-load.ts";
 import { waitUntilServerIdle } from "./throughput.ts";
 import { PRODUCTION_YAML } from "./production-settings.ts";
 

@@ -3,7 +3,7 @@ import { copyFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { pollUntil } from "../src/base/clock.ts";
-import { listConvergenceIssues } from "../src/cluster/convergence.ts";
+import { listConvergenceIssues } from "../src/cluster/availability/convergence.ts";
 import type { Address, Snapshot } from "../src/cluster/snapshot.ts";
 import type { NodeId, Topology } from "../src/config/topology.ts";
 import { computeRestartOrder } from "../src/features/lifecycle/plan-restart.ts";

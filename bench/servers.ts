@@ -1,7 +1,11 @@
 import { spawn } from "node:child_process";
 import { join } from "node:path";
-import { issueCertificateChain, writeCertificateFiles } from "../test/support/certificate-chain.ts";
-import { CURRENT_SERVERS, INSTALLED_SERVERS, type CurrentServer } from "../test/support/current-servers.ts";
+import { issueCertificateChain, writeCertificateFiles } from "../test/support/tls/certificate-chain.ts";
+import {
+  CURRENT_SERVERS,
+  INSTALLED_SERVERS,
+  type CurrentServer,
+} from "../test/support/servers/current-servers.ts";
 import { reserveTestPorts } from "../test/support/live-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import { killMaster } from "./failover.ts";

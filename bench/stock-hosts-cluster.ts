@@ -1,7 +1,7 @@
 import { shellQuote } from "../src/base/shell-quote.ts";
 import { getHostNodeId } from "../src/config/settings/host-settings.ts";
-import type { WriterTarget } from "../test/support/host-writers.ts";
-import { HOST_NAMES, runOnHost, runScriptOnHost } from "../test/support/test-hosts.ts";
+import type { WriterTarget } from "../test/support/hosts/host-writers.ts";
+import { HOST_NAMES, runOnHost, runScriptOnHost } from "../test/support/hosts/test-hosts.ts";
 import { waitFor } from "../test/support/wait-timeout.ts";
 
 const DIR = "/var/lib/stock-redis";

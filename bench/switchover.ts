@@ -1,8 +1,8 @@
 import { systemClock, pollUntil } from "../src/base/clock.ts";
-import { listConvergenceIssues } from "../src/cluster/convergence.ts";
+import { listConvergenceIssues } from "../src/cluster/availability/convergence.ts";
 import { queryNode } from "../src/engine/context.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
-import { StickyLoad } from "../test/support/sticky-load.ts";
+import { StickyLoad } from "../test/support/load/sticky-load.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import { getInstalledServer } from "./unmanaged-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";

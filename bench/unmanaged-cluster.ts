@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock, pollUntil } from "../src/base/clock.ts";
-import { collectSnapshot } from "../src/cluster/collect-snapshot.ts";
+import { collectSnapshot } from "../src/cluster/status/collect-snapshot.ts";
 import type { NodeProcess, Snapshot } from "../src/cluster/snapshot.ts";
 import { listAllNodes, type Topology } from "../src/config/topology.ts";
 import { requireBinary } from "../src/runtimes/control-plane/processes/binaries.ts";

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { listConvergenceIssues } from "../src/cluster/convergence.ts";
+import { listConvergenceIssues } from "../src/cluster/availability/convergence.ts";
 import { UnmanagedCluster, buildStockServers, measureTimeUntil } from "./unmanaged-cluster.ts";
 import { createMeasurement, type Measurement, type MeasurementTarget } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";

@@ -1,7 +1,7 @@
-export type { AvailabilityAnswer, WriteFailureCause } from "./cluster/availability.ts";
+export type { AvailabilityAnswer, WriteFailureCause } from "./cluster/availability/availability.ts";
 export type { Finding } from "./cluster/finding.ts";
 export type { Address } from "./cluster/snapshot.ts";
-export type { NamedAddress, NodeJson, SentinelJson, StatusJson } from "./cluster/status-json.ts";
+export type { NamedAddress, NodeJson, SentinelJson, StatusJson } from "./cluster/status/status-json.ts";
 export { UsageError, VedetteError, type ErrorCode } from "./base/errors.ts";
 export type { Cluster, Master, RunningCluster } from "./client/cluster-api.ts";
 export { openCluster } from "./client/observed-cluster.ts";

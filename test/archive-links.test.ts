@@ -10,7 +10,7 @@ import { parseInfo } from "../src/redis/info.ts";
 import { buildContainerStartEnv } from "../src/render/node-start-env.ts";
 import { LocalNodeDataFileManager } from "../src/runtimes/local/local-data.ts";
 import { getStatePaths } from "../src/state/state-paths.ts";
-import { buildDefaultCluster } from "./support/cluster-builder.ts";
+import { buildDefaultCluster } from "./support/fixtures/cluster-builder.ts";
 
 // Runs assets/lib/archive-links.sh against files and INFO replies, and reads the result with held-files.ts.
 

@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest";
 import { COMMANDS } from "../src/cli/commands.ts";
 import { CLIENT_SNIPPETS } from "../src/features/connect/snippets/client-snippets.ts";
 import { renderIoredisSnippet } from "../src/features/connect/snippets/javascript-snippets.ts";
-import { createClientConfig } from "./support/client-configs.ts";
-import { readGuideExamples } from "./support/client-guides.ts";
+import { createClientConfig } from "./support/client-examples/client-configs.ts";
+import { readGuideExamples } from "./support/client-examples/client-guides.ts";
 import { formatMarkdown } from "./markdown.ts";
 import { expectGeneratedFile } from "./generated-file.ts";
 

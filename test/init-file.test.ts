@@ -12,7 +12,7 @@ import { getStatePaths } from "../src/state/state-paths.ts";
 import { parseMarkdownPage } from "./markdown.ts";
 import { readRepoFile, repoFiles } from "./repo-files.ts";
 import { createSilentIo } from "./support/cli.ts";
-import { listTopologyProblems, parseTestTopology } from "./support/topology-text.ts";
+import { listTopologyProblems, parseTestTopology } from "./support/fixtures/topology-text.ts";
 import { getDirectiveValue } from "../src/config/topology.ts";
 import { buildAlertRules } from "../src/render/monitoring/alert-rules.ts";
 import { ALERT_NAMES } from "../src/config/settings/alert-defaults.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { getFenceTiming } from "../src/config/settings/fence-timing.ts";
 import { buildContainerStartEnv, buildNodeRunnerEnv } from "../src/render/node-start-env.ts";
-import { parseTestTopology } from "./support/topology-text.ts";
+import { parseTestTopology } from "./support/fixtures/topology-text.ts";
 
 // Feeds the fence's shell functions with the lines that its probes would print, on a simulated clock.
 

@@ -20,10 +20,10 @@ import { getBootId, getProcessIdentity } from "../src/state/process-identity.ts"
 import { removeTree } from "../src/state/state-files.ts";
 import { getStatePaths, type StatePaths } from "../src/state/state-paths.ts";
 import { renderStartEnv } from "../src/runtimes/local/start-files.ts";
-import { canSentinelsReplaceMaster } from "../src/cluster/failover-readiness.ts";
+import { canSentinelsReplaceMaster } from "../src/cluster/failover/failover-readiness.ts";
 import type { Snapshot } from "../src/cluster/snapshot.ts";
 import type { RedisNode, Topology } from "../src/config/topology.ts";
-import { buildDefaultCluster } from "./support/cluster-builder.ts";
+import { buildDefaultCluster } from "./support/fixtures/cluster-builder.ts";
 import { parseWaitFile } from "../src/runtimes/shared/logs/script-events.ts";
 import { findExitError } from "../src/runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../src/runtimes/shared/logs/log-lines.ts";

@@ -3,7 +3,7 @@ import { CommanderError } from "commander";
 import ts from "@typescript/typescript6";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { adaptRemedy } from "../src/cluster/adapt-remedy.ts";
+import { adaptRemedy } from "../src/cluster/advice/adapt-remedy.ts";
 import {
   renderRemedyPart,
   setting,
@@ -17,7 +17,7 @@ import { buildArgumentParser, splitArguments } from "../src/cli/argument-parser.
 import { readRepoFile, repoFiles } from "./repo-files.ts";
 import { getLineNumber, parseSource, walk, type ParsedSource } from "./source-rules.ts";
 import { createSilentIo } from "./support/cli.ts";
-import { parseTestTopology } from "./support/topology-text.ts";
+import { parseTestTopology } from "./support/fixtures/topology-text.ts";
 
 const TOPOLOGIES = ["", "runtime: kubernetes", "runtime: kubernetes\nkubernetes: { helmRelease: shop }"].map(
   (text) => parseTestTopology(text).topology,

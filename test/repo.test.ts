@@ -51,7 +51,7 @@ describe("source rules", () => {
     [
       "the environment in a pure file",
       checkPurity,
-      "src/cluster/check-preconditions.ts",
+      "src/cluster/preconditions/check-preconditions.ts",
       "const home = process.env;",
     ],
     [

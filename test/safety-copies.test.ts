@@ -12,7 +12,7 @@ import {
 import { buildContainerStartEnv } from "../src/render/node-start-env.ts";
 import { LocalNodeDataFileManager } from "../src/runtimes/local/local-data.ts";
 import { getStatePaths } from "../src/state/state-paths.ts";
-import { buildDefaultCluster } from "./support/cluster-builder.ts";
+import { buildDefaultCluster } from "./support/fixtures/cluster-builder.ts";
 
 // Runs assets/lib/safety-copies.sh against files and INFO replies, and reads the result with src/data/copies/stored-copies.ts.
 

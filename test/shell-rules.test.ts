@@ -14,7 +14,7 @@ import { getTaskHardLinkDir } from "../src/runtimes/interface/node-data.ts";
 import { computeReachedEpoch, parseReplicaOf } from "../src/runtimes/interface/node-records.ts";
 import { getBootId, getProcessIdentity, isProcessAlive } from "../src/state/process-identity.ts";
 import { findSafeStartConfigReverts } from "../src/supervisor/startup-repairs.ts";
-import { buildDefaultCluster, createClusterBuilder } from "./support/cluster-builder.ts";
+import { buildDefaultCluster, createClusterBuilder } from "./support/fixtures/cluster-builder.ts";
 import { waitFor } from "./support/wait-timeout.ts";
 
 // Some safety rules exist twice: in assets/lib, because a node must be safe without Node.js, and in TypeScript.

@@ -111,7 +111,7 @@ export function checkLazyImports(source: ParsedSource): string[] {
 // Files that perform I/O or parse its replies, in directories that are otherwise pure.
 const IMPURE_FILES = [
   /^src\/config\/(load-topology|http-proxy-env)\.ts$/,
-  /^src\/cluster\/(batch-query|collect-snapshot|served-certificate|(redis|sentinel)-status)\.ts$/,
+  /^src\/cluster\/status\/(batch-query|collect-snapshot|served-certificate|(redis|sentinel)-status)\.ts$/,
 ];
 
 /** Marks the decisions about promoting, demoting, restarting, killing and deleting, in any folder. */

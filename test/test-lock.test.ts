@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { expect, it, onTestFinished } from "vitest";
 import { repoRoot } from "./repo-files.ts";
-import { acquireTestLock } from "./support/test-lock.ts";
+import { acquireTestLock } from "./support/runner/test-lock.ts";
 
 function createLockDir(): string {
   const dir = mkdtempSync(join(tmpdir(), "vedette-lock-test-"));
@@ -37,7 +37,7 @@ it("makes a second run wait, with a message, until the first releases the lock",
 
 it("releases the lock when its holder is killed", async () => {
   const dir = createLockDir();
-  const contents = `import { acquireTestLock } from "./test/support/test-lock.ts";
+  const contents = `import { acquireTestLock } from "./test/support/runner/test-lock.ts";
     acquireTestLock(() => {}, ${JSON.stringify(dir)}).then(() => { console.log("locked"); process.stdin.resume(); });`;
   const { outputFiles } = buildSync({
     stdin: { contents, resolveDir: repoRoot },

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { repoRoot } from "./repo-files.ts";
-import { LOCK_HELD_VARIABLE } from "./support/test-lock.ts";
+import { LOCK_HELD_VARIABLE } from "./support/runner/test-lock.ts";
 
 /** Creates a temporary directory with executable files, given as their content by relative path. */
 function createCheckout(files: Record<string, string>): string {
@@ -100,7 +100,7 @@ describe("make test and make test-all", () => {
 });
 
 describe("the check for skipped tests", () => {
-  const globalSetup = join(repoRoot, "test/support/global-setup.ts");
+  const globalSetup = join(repoRoot, "test/support/runner/global-setup.ts");
 
   function runVitest(project: string, ...args: string[]) {
     const dir = createCheckout({

@@ -5,7 +5,7 @@ import {
   THREAT_MATRIX,
   type Attacker,
   type SecurityModeName,
-} from "./support/threat-model.ts";
+} from "./support/attacks/threat-model.ts";
 import { formatMarkdown } from "./markdown.ts";
 import { expectGeneratedFile } from "./generated-file.ts";
 

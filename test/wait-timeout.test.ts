@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { Clock } from "../src/base/clock.ts";
 import { SlowdownMeter, stretchTimeout } from "../src/base/cpu-starvation.ts";
-import { runAsSupervisor, watchCpuAsCommand } from "./support/cpu-watch.ts";
+import { runAsSupervisor, watchCpuAsCommand } from "./support/runner/cpu-watch.ts";
 import { waitFor } from "./support/wait-timeout.ts";
 
 function createFakeClock(): Clock {

@@ -6,7 +6,7 @@ import {
   toInstantClaims,
   type WriteAttempt,
   type WriteClaim,
-} from "./support/write-claims.ts";
+} from "./support/load/write-claims.ts";
 
 const END_MS = 30_000;
 const span = (fromMs: number, toMs: number): TimeSpan => ({ fromMs, toMs });

@@ -21,7 +21,7 @@ starting_file=${WAIT_FILE:+$WAIT_FILE.starting}
 mark_starting() { [ -z "$starting_file" ] || true 2>/dev/null >"$starting_file"; }
 
 # run_or_exit MESSAGE COMMAND...: runs COMMAND in a subshell. If it fails, logs MESSAGE with the system's error text, and
-# exits with 1. Vedette suggests a fix based on that text (src/cluster/failure-cause.ts), so it must be in English.
+# exits with 1. Vedette suggests a fix based on that text (src/cluster/advice/failure-cause.ts), so it must be in English.
 run_or_exit() {
   # shellcheck disable=SC2030 # LC_ALL is meant for the subshell only
   error=$(shift && export LC_ALL=C && "$@" 2>&1) && return

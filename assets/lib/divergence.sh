@@ -1,7 +1,7 @@
 # Keeps a replica that has rejected a replicated command from being promoted. Such a replica advances its offset anyway,
 # and only increments `unexpected_error_replies` (afterErrorReply in the Redis source). A restart or CONFIG RESETSTAT resets
 # that counter and keeps the wrong data, so `diverged_file` records it next to the data, with the server's run ID.
-# src/cluster/divergence.ts has the same rule, and src/engine/earlier-divergence.ts reads the file.
+# src/cluster/failover/divergence.ts has the same rule, and src/engine/earlier-divergence.ts reads the file.
 #
 # Reads: info, state, DATA_DIR
 # Sets:  state

@@ -1,5 +1,5 @@
 # Records how far a node's files reach in each replication history. A copy of a directory has its own evidence (file-evidence.sh), so
-# only the records of the other nodes can show that it is old. src/cluster/reverted-master-decision.ts compares them.
+# only the records of the other nodes can show that it is old. src/cluster/failover/reverted-master-decision.ts compares them.
 #
 # Below DATA_DIR/held/current:
 #   position   "REPLICATION_ID ROLE OFFSET TIME WRITTEN_AT PARTS BYTES GROWTH" of the running server's last observation. PARTS and BYTES

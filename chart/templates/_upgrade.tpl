@@ -60,7 +60,7 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $written := include "vedette.rdbVersion" (dict "root" $ "image" (.image | default "")) | int }}
 {{- $running := include "vedette.featureRelease" (.image | default "") | split ":" }}
 {{- if and (eq .name "redis") $running._1 $target._1 }}
-{{- /* These rules follow canLoadRdb in src/cluster/version-compatibility.ts. Redis and Valkey share RDB versions up to 11. */}}
+{{- /* These rules follow canLoadRdb in src/cluster/versions/version-compatibility.ts. Redis and Valkey share RDB versions up to 11. */}}
 {{- $isSameProduct := eq $running._0 $target._0 }}
 {{- $isUpgrade := and $isSameProduct (semverCompare (printf ">=%s" $running._1) $target._1) }}
 {{- $limit := ternary $readable (min 11 ($readable | default 11)) $isSameProduct | int }}
@@ -102,7 +102,7 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $errors = append $errors (printf "config.durability: the durability would drop from %s to %s, so a failover could lose more writes. Restore that value, the profile or replica.replicas. To accept the risk, first run `kubectl -n %s annotate configmap %s-topology vedette.io/durability-`" $applied $durability $namespace $name) }}
 {{- end }}
 
-{{- /* An operator removes the annotation to accept the removal. This rule follows src/cluster/module-change.ts. */}}
+{{- /* An operator removes the annotation to accept the removal. This rule follows src/cluster/changes/module-change.ts. */}}
 {{- $modules := include "vedette.modules" . | splitList "," }}
 {{- range dig "metadata" "annotations" "vedette.io/modules" "" $configMap | splitList "," | compact }}
 {{- if not (has . $modules) }}
@@ -204,7 +204,7 @@ only accompanies a refusal. The commands cover every node, because the master ch
 {{- $node := printf "redis-%d" . }}
 {{- $from := include "vedette.memorySettings" (dict "file" $deployed "node" $node) | fromJson }}
 {{- $to := include "vedette.memorySettings" (dict "file" $desired "node" $node) | fromJson }}
-{{- /* These rules follow describeEviction in src/cluster/memory-change.ts, for data of an unknown size. */}}
+{{- /* These rules follow describeEviction in src/cluster/changes/memory-change.ts, for data of an unknown size. */}}
 {{- $isLower := or (eq $from.limit "0") (lt (int64 $to.limit) (int64 $from.limit)) }}
 {{- $isWider := and (hasPrefix "volatile-" $from.policy) (not (hasPrefix "volatile-" $to.policy)) }}
 {{- if and (ne $to.policy "noeviction") (or (eq $from.policy "noeviction") (and (ne $to.limit "0") (or $isLower $isWider))) }}
@@ -228,7 +228,7 @@ size, config.profile or config.redis: the new maxmemory or maxmemory-policy coul
 {{- dict "limit" $limit "policy" (dig "maxmemory-policy" $defaultPolicy $directives | toString | lower) | toJson }}
 {{- end }}
 
-{{/* The effective durability level, as in getEffectiveDurability (src/cluster/durability-change.ts). */}}
+{{/* The effective durability level, as in getEffectiveDurability (src/cluster/changes/durability-change.ts). */}}
 {{- define "vedette.durability" -}}
 {{- $config := include "vedette.configFile" . | fromYaml }}
 {{- $directives := ($config.redis | default dict).config | default dict }}

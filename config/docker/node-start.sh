@@ -69,7 +69,7 @@ starting_file=${WAIT_FILE:+$WAIT_FILE.starting}
 mark_starting() { [ -z "$starting_file" ] || true 2>/dev/null >"$starting_file"; }
 
 # run_or_exit MESSAGE COMMAND...: runs COMMAND in a subshell. If it fails, logs MESSAGE with the system's error text, and
-# exits with 1. Vedette suggests a fix based on that text (src/cluster/failure-cause.ts), so it must be in English.
+# exits with 1. Vedette suggests a fix based on that text (src/cluster/advice/failure-cause.ts), so it must be in English.
 run_or_exit() {
   # shellcheck disable=SC2030 # LC_ALL is meant for the subshell only
   error=$(shift && export LC_ALL=C && "$@" 2>&1) && return
@@ -2036,7 +2036,7 @@ update_held_files() {
 
 # --- assets/lib/positions.sh ---
 # Records how far a node's files reach in each replication history. A copy of a directory has its own evidence (file-evidence.sh), so
-# only the records of the other nodes can show that it is old. src/cluster/reverted-master-decision.ts compares them.
+# only the records of the other nodes can show that it is old. src/cluster/failover/reverted-master-decision.ts compares them.
 #
 # Below DATA_DIR/held/current:
 #   position   "REPLICATION_ID ROLE OFFSET TIME WRITTEN_AT PARTS BYTES GROWTH" of the running server's last observation. PARTS and BYTES
@@ -2246,7 +2246,7 @@ finish_rdb_start() {
 # Keeps a replica that has rejected a replicated command from being promoted. Such a replica advances its offset anyway,
 # and only increments `unexpected_error_replies` (afterErrorReply in the Redis source). A restart or CONFIG RESETSTAT resets
 # that counter and keeps the wrong data, so `diverged_file` records it next to the data, with the server's run ID.
-# src/cluster/divergence.ts has the same rule, and src/engine/earlier-divergence.ts reads the file.
+# src/cluster/failover/divergence.ts has the same rule, and src/engine/earlier-divergence.ts reads the file.
 #
 # Reads: info, state, DATA_DIR
 # Sets:  state

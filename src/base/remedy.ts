@@ -46,7 +46,7 @@ export type RemedyPart =
     };
 
 /**
- * What the user should do about a problem, as JSON-serializable data. `cluster/adapt-remedy.ts` adapts it to a
+ * What the user should do about a problem, as JSON-serializable data. `cluster/advice/adapt-remedy.ts` adapts it to a
  * cluster's runtime. It is only displayed, and never run.
  */
 export type Remedy = readonly RemedyPart[];

@@ -9,8 +9,8 @@ import {
   otherCa,
   otherChain,
   root,
-} from "../../test/support/certificate-chain-cases.ts";
-import { issueCertificateChain } from "../../test/support/certificate-chain.ts";
+} from "../../test/support/tls/certificate-chain-cases.ts";
+import { issueCertificateChain } from "../../test/support/tls/certificate-chain.ts";
 import {
   describeCertificateChain,
   parseCertificates,

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { CHAIN_CASES } from "../../test/support/certificate-chain-cases.ts";
+import { CHAIN_CASES } from "../../test/support/tls/certificate-chain-cases.ts";
 import { createCertificateAuthority, issueCertificate } from "./certificate-authority.ts";
 
 /** Runs `openssl verify` on the files `ca` and `cert`, and returns its output. Throws if it rejects the certificate. */

@@ -154,7 +154,7 @@ async function reportError(
 async function adaptToSelectedCluster(remedy: Remedy, options: CliOptions | undefined): Promise<Remedy> {
   if (options === undefined || remedy.every((part) => typeof part === "string")) return remedy;
   const { loadTopologyFromOptions } = await import("../terminal/select-topology.ts");
-  const { adaptRemedy } = await import("../cluster/adapt-remedy.ts");
+  const { adaptRemedy } = await import("../cluster/advice/adapt-remedy.ts");
   const resolved = tryOrNull(() => loadTopologyFromOptions(options));
   return resolved === null ? remedy : adaptRemedy(resolved.topology, remedy);
 }

@@ -7,7 +7,7 @@ import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
 import { renderDockerFiles } from "../render/compose/docker-config-files.ts";
 import { renderClusterManifest } from "../runtimes/kubernetes/deploy.ts";
 import { createRefusalError, UsageError, VedetteError } from "../base/errors.ts";
-import { isSameFeatureRelease } from "../cluster/default-image-policy.ts";
+import { isSameFeatureRelease } from "../cluster/versions/default-image-policy.ts";
 import { formatAdvice } from "../base/program-name.ts";
 import { advise, setting, vedette } from "../base/remedy.ts";
 import { isIpAddress } from "../config/names-and-addresses.ts";

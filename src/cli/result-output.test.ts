@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import { createManifestFixture } from "../../test/support/backup-manifest.ts";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { createManifestFixture } from "../../test/support/recovery/backup-manifest.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
 import type { BenchmarkReport } from "../features/drills/benchmark/benchmark.ts";
 import { evaluateRetention } from "../features/backup/retention/retention-policy.ts";
 import type { FlushResult } from "../features/lifecycle/flush-all.ts";

@@ -1,5 +1,5 @@
 import type { Address } from "../cluster/snapshot.ts";
-import type { StatusJson } from "../cluster/status-json.ts";
+import type { StatusJson } from "../cluster/status/status-json.ts";
 import type { ClientOptions } from "./connector/sentinel-connector.ts";
 import type { NodeId } from "../config/topology.ts";
 

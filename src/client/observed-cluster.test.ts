@@ -2,7 +2,7 @@ import { NO_SECRETS } from "../runtimes/interface/credentials.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 import { Redis } from "ioredis";
 import { expect, it } from "vitest";
-import { FakeRedis } from "../../test/support/fake-redis.ts";
+import { FakeRedis } from "../../test/support/fakes/fake-redis.ts";
 import { createContext } from "../engine/context.ts";
 import { parseTopology } from "../config/load-topology.ts";
 import { ObservedCluster } from "./observed-cluster.ts";

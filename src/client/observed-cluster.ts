@@ -1,10 +1,10 @@
 import { pollUntil } from "../base/clock.ts";
 import { VedetteError } from "../base/errors.ts";
 import { isWritableMaster } from "../cluster/cluster-view.ts";
-import { listConvergenceIssues } from "../cluster/convergence.ts";
+import { listConvergenceIssues } from "../cluster/availability/convergence.ts";
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import type { Address, Snapshot } from "../cluster/snapshot.ts";
-import { toStatusJson, type StatusJson } from "../cluster/status-json.ts";
+import { toStatusJson, type StatusJson } from "../cluster/status/status-json.ts";
 import { listAllNodes, createNatMap, type NodeId } from "../config/topology.ts";
 import { requireNode, type Context, createContext } from "../engine/context.ts";
 import { observeCluster, requireMaster } from "../engine/observe-cluster.ts";

@@ -1,6 +1,6 @@
 import type { Advice } from "../base/remedy.ts";
 import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
-import { listNodesWithAddressTaken, describeForeignListeners } from "./foreign-listeners.ts";
+import { listNodesWithAddressTaken, describeForeignListeners } from "./advice/foreign-listeners.ts";
 import type { Address, RedisStatus, SentinelStatus, Snapshot, RunningOperationStatus } from "./snapshot.ts";
 
 /** A snapshot together with its topology and the derived facts that many checks need. */

@@ -3,7 +3,7 @@ import {
   createClusterBuilder,
   createUnreachableStatus,
   buildDefaultCluster,
-} from "../../test/support/cluster-builder.ts";
+} from "../../test/support/fixtures/cluster-builder.ts";
 import { parseTopology } from "../config/load-topology.ts";
 import type { Topology } from "../config/topology.ts";
 import { type Finding } from "./finding.ts";

@@ -43,10 +43,10 @@ import {
 import { checkNodeScripts } from "./checks/node-script-checks.ts";
 import { checkServiceAddresses } from "./checks/service-address-checks.ts";
 import { checkStandby } from "./checks/standby-checks.ts";
-import type { StandbyStatus } from "./standby-status.ts";
+import type { StandbyStatus } from "./standby/standby-status.ts";
 import { replaceStarvedFindings } from "./checks/starvation-checks.ts";
-import { canBeRunning } from "./host-status.ts";
-import { adaptActions } from "./adapt-remedy.ts";
+import { canBeRunning } from "./status/host-status.ts";
+import { adaptActions } from "./advice/adapt-remedy.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
 import type { FindingCode } from "./finding-codes/finding-table.ts";

@@ -3,8 +3,8 @@ import { sanitizeRemoteText } from "../base/remedy-schema.ts";
 import { advise, toSuggestedAction, vedette, type Advice, type SuggestedAction } from "../base/remedy.ts";
 import { pluralize } from "../base/units.ts";
 import type { Topology } from "../config/topology.ts";
-import { adaptRemedy } from "./adapt-remedy.ts";
-import { adviseOnDeletion } from "./deletion-advice.ts";
+import { adaptRemedy } from "./advice/adapt-remedy.ts";
+import { adviseOnDeletion } from "./advice/deletion-advice.ts";
 
 /** The kinds of incident. docs/concepts/copies.md describes them. */
 export const INCIDENT_KINDS = [

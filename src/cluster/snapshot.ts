@@ -1,11 +1,11 @@
 import type { CertificateChain } from "../certificates/certificate-expiry.ts";
-import type { MemoryOverhead } from "./key-census.ts";
-import type { RecordedOperationsAndIncidents } from "./maintenance-status.ts";
+import type { MemoryOverhead } from "./key-groups/key-census.ts";
+import type { RecordedOperationsAndIncidents } from "./status/maintenance-status.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
-import type { LoggedError, PortOwner, UnavailableCause, WaitCause } from "./node-causes.ts";
-import type { StandbyStatus } from "./standby-status.ts";
+import type { LoggedError, PortOwner, UnavailableCause, WaitCause } from "./advice/node-causes.ts";
+import type { StandbyStatus } from "./standby/standby-status.ts";
 
 /** The host and TCP port of a server. */
 

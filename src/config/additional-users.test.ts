@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { listTopologyProblems, parseTestTopology } from "../../test/support/topology-text.ts";
+import { listTopologyProblems, parseTestTopology } from "../../test/support/fixtures/topology-text.ts";
 import { listEffectiveSettings } from "./effective-config.ts";
 import { DEFAULT_APPLICATION_ACL, SENTINEL_CLIENT_RULES } from "./acl-users.ts";
 import { parseTopology } from "./load-topology.ts";

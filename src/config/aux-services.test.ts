@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { renderAlertmanagerConfig } from "../render/monitoring/alertmanager-config.ts";
 import { parseTopology } from "./load-topology.ts";
-import { listTopologyProblems } from "../../test/support/topology-text.ts";
+import { listTopologyProblems } from "../../test/support/fixtures/topology-text.ts";
 import {
   getAuxServiceUrl,
   hasNodeOrAuxService,

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { listTopologyProblems, parseTestTopology } from "../../test/support/topology-text.ts";
+import { listTopologyProblems, parseTestTopology } from "../../test/support/fixtures/topology-text.ts";
 import { listEffectiveSettings } from "./effective-config.ts";
 
 function listArgs(yaml: string, directive: string): string[] {

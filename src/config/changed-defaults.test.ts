@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { listTopologyProblems, parseTestTopology } from "../../test/support/topology-text.ts";
-import { getEffectiveDurability } from "../cluster/durability-change.ts";
+import { listTopologyProblems, parseTestTopology } from "../../test/support/fixtures/topology-text.ts";
+import { getEffectiveDurability } from "../cluster/changes/durability-change.ts";
 import {
   assertChangedDefaultsChosen,
   DEFAULTS_VERSION,

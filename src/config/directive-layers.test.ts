@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseTestTopology, listTopologyProblems } from "../../test/support/topology-text.ts";
+import { parseTestTopology, listTopologyProblems } from "../../test/support/fixtures/topology-text.ts";
 import { limitReplySize, createBuiltInDirectiveLayer } from "./directive-layers.ts";
 import { parseTopology } from "./load-topology.ts";
 import { getDirectiveValue } from "./topology.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseTestTopology } from "../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../test/support/fixtures/topology-text.ts";
 import {
   assertTrustedFileOwners,
   listOwnerCheckedDirectories,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { listTopologyProblems } from "../../test/support/topology-text.ts";
+import { listTopologyProblems } from "../../test/support/fixtures/topology-text.ts";
 
 describe("a large file", () => {
   const repeat = (count: number, line: (index: number) => string) =>

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { stringify } from "yaml";
-import { listTopologyProblems } from "../../test/support/topology-text.ts";
+import { listTopologyProblems } from "../../test/support/fixtures/topology-text.ts";
 import { renderAdvice } from "../base/remedy.ts";
 import { listConfigKeys } from "./config-schema.ts";
 import { KEY_HINTS } from "./key-hints.ts";

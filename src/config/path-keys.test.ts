@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { stringify } from "yaml";
-import { listTopologyProblems, parseTestTopology } from "../../test/support/topology-text.ts";
+import { listTopologyProblems, parseTestTopology } from "../../test/support/fixtures/topology-text.ts";
 
 const PATH_KEYS = [
   "stateDir",

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseTestTopology, listTopologyProblems } from "../../test/support/topology-text.ts";
+import { parseTestTopology, listTopologyProblems } from "../../test/support/fixtures/topology-text.ts";
 import { ENGINE_IMAGES } from "./settings/default-images.ts";
 
 /** Invalid configurations: a label, the YAML text, and the prefix of each expected problem. */

@@ -1,7 +1,7 @@
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { listTopologyProblems, parseTestTopology } from "../../test/support/topology-text.ts";
+import { listTopologyProblems, parseTestTopology } from "../../test/support/fixtures/topology-text.ts";
 import { createConfigJsonSchema } from "./config-schema.ts";
 
 const matchesJsonSchema = new Ajv2020({ strict: false }).compile(createConfigJsonSchema());

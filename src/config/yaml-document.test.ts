@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { generateIdentity, identityToRecipient } from "../../test/support/age-keys.ts";
-import { listTopologyProblems } from "../../test/support/topology-text.ts";
+import { generateIdentity, identityToRecipient } from "../../test/support/recovery/age-keys.ts";
+import { listTopologyProblems } from "../../test/support/fixtures/topology-text.ts";
 
 describe("an unquoted value that starts with *", () => {
   it.each([

@@ -1,6 +1,9 @@
 import { Hono } from "hono";
 import { expect, it } from "vitest";
-import { createClusterBuilder, createUnreachableStatus } from "../../test/support/cluster-builder.ts";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+} from "../../test/support/fixtures/cluster-builder.ts";
 import type { RedisStatus } from "../cluster/snapshot.ts";
 import { registerApiRoutes } from "./api-routes.ts";
 import type { ConsolePageModelProvider } from "./cluster-watcher.ts";

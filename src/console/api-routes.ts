@@ -1,11 +1,11 @@
 import type { Context as Request, Hono } from "hono";
-import { toStatusJson } from "../cluster/status-json.ts";
+import { toStatusJson } from "../cluster/status/status-json.ts";
 import { isMasterChange } from "../features/history/failover-correlation.ts";
 import { mergeHistoryEntries, formatHistoryJson } from "../features/history/history-entries.ts";
 import { toMonthlyAvailabilityReportJson } from "../features/history/monthly-report.ts";
 import { toTopJson } from "../features/resource-usage/top-report.ts";
 import { buildWritesCheck } from "../features/diagnostics/status/health-checks.ts";
-import { evaluateAvailability, isConfirmedMaster } from "../cluster/availability.ts";
+import { evaluateAvailability, isConfirmedMaster } from "../cluster/availability/availability.ts";
 import type { Topology } from "../config/topology.ts";
 import { parseSize } from "../base/units.ts";
 import { buildOpenApiDocument } from "./openapi.ts";

@@ -1,10 +1,10 @@
 import { html } from "hono/html";
 import { formatBytes } from "../base/units.ts";
-import { findServingMaster } from "../cluster/availability.ts";
-import { hasNoFreeSlot } from "../cluster/client-limits.ts";
-import { predictNextMaster } from "../cluster/failover-candidates.ts";
+import { findServingMaster } from "../cluster/availability/availability.ts";
+import { hasNoFreeSlot } from "../cluster/resources/client-limits.ts";
+import { predictNextMaster } from "../cluster/failover/failover-candidates.ts";
 import type { RedisStatus } from "../cluster/snapshot.ts";
-import { isParked } from "../cluster/standby-summary.ts";
+import { isParked } from "../cluster/standby/standby-summary.ts";
 import { formatNodeOrAddress } from "../cluster/cluster-view.ts";
 import { usesBridgeNetwork, type NodeId, type Topology } from "../config/topology.ts";
 import { describeUnresponsiveNode, type UnresponsiveNode } from "./cluster-poller.ts";

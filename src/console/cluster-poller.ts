@@ -1,14 +1,18 @@
 import { isDeepStrictEqual } from "node:util";
-import { queryNodeBatch, type NodeBatchResult, type BatchCommand } from "../cluster/batch-query.ts";
+import { queryNodeBatch, type NodeBatchResult, type BatchCommand } from "../cluster/status/batch-query.ts";
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import type { Finding } from "../cluster/finding.ts";
-import { listConvergenceIssues } from "../cluster/convergence.ts";
+import { listConvergenceIssues } from "../cluster/availability/convergence.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../engine/context.ts";
 import type { EndpointWatcher } from "../engine/endpoint-watcher.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
 import { probeWriteAvailability } from "../engine/probe-availability.ts";
-import { evaluateAvailability, type Availability, type WriteAvailability } from "../cluster/availability.ts";
+import {
+  evaluateAvailability,
+  type Availability,
+  type WriteAvailability,
+} from "../cluster/availability/availability.ts";
 import { listAllNodes, type ClusterNode, type NodeId } from "../config/topology.ts";
 
 /** One observation of the cluster: its snapshot, its findings and the three availability answers. */

@@ -1,8 +1,8 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import { buildPageModel } from "../../test/support/console-fixtures.ts";
-import { createMemoryStore } from "../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
+import { buildPageModel } from "../../test/support/fixtures/console-fixtures.ts";
+import { createMemoryStore } from "../../test/support/fakes/memory-store.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Context } from "../engine/context.ts";
 import { SupplementalConsoleDataLoader, type SupplementalConsoleData } from "./background-data.ts";

@@ -1,7 +1,7 @@
 import { EndpointWatcher } from "../engine/endpoint-watcher.ts";
 import { formatAdvice } from "../base/program-name.ts";
 import { vedette } from "../base/remedy.ts";
-import type { Availability } from "../cluster/availability.ts";
+import type { Availability } from "../cluster/availability/availability.ts";
 import type { Context } from "../engine/context.ts";
 import { probeWriteAvailability } from "../engine/probe-availability.ts";
 import { formatEventJson } from "../features/history/cluster-event.ts";

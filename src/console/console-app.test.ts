@@ -1,6 +1,6 @@
 import { beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { FIXTURE_NOW, buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import { buildPageModel } from "../../test/support/console-fixtures.ts";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
+import { buildPageModel } from "../../test/support/fixtures/console-fixtures.ts";
 import type { Clock } from "../base/clock.ts";
 import { createConsoleApp } from "./console-app.ts";
 import { EventFeed, type ConsolePageModel, type ConsolePageModelProvider } from "./cluster-watcher.ts";

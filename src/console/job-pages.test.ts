@@ -3,7 +3,7 @@ import {
   buildDefaultCluster,
   createClusterBuilder,
   FIXTURE_NOW,
-} from "../../test/support/cluster-builder.ts";
+} from "../../test/support/fixtures/cluster-builder.ts";
 import { createDestructiveImpact, createDisruptiveImpact, type Impact } from "../engine/operation.ts";
 import type { Html } from "../html/html.ts";
 import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";

@@ -22,7 +22,7 @@ import {
   type JobName,
   type JobSeverity,
 } from "./jobs.ts";
-import { canBeRunning } from "../cluster/host-status.ts";
+import { canBeRunning } from "../cluster/status/host-status.ts";
 
 const SEVERITY_SUMMARIES: Record<JobSeverity, string> = {
   harmless: "Clients are not affected.",

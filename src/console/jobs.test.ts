@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { advise, shell, vedette } from "../base/remedy.ts";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
 import { getJobFormUrl, parseJobFormToCliArgs, type JobFormValues, type JobName } from "./jobs.ts";
 
 const { topology } = buildDefaultCluster();

@@ -1,9 +1,9 @@
 import * as z from "zod";
-import { ENDPOINT_FAILURE_CAUSES, ENDPOINT_KINDS } from "../cluster/endpoint-availability.ts";
+import { ENDPOINT_FAILURE_CAUSES, ENDPOINT_KINDS } from "../cluster/availability/endpoint-availability.ts";
 import { REMEDY_SCHEMA } from "../base/remedy-schema.ts";
-import type { StatusJson } from "../cluster/status-json.ts";
+import type { StatusJson } from "../cluster/status/status-json.ts";
 import { FINDING_CODES } from "../cluster/finding-codes/finding-table.ts";
-import { WRITE_FAILURE_CAUSES } from "../cluster/availability.ts";
+import { WRITE_FAILURE_CAUSES } from "../cluster/availability/availability.ts";
 import { AUX_SERVICE_KINDS } from "../config/aux-services.ts";
 import { INCIDENT_KINDS } from "../cluster/incident.ts";
 

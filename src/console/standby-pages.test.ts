@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { buildStandbyCluster, createUnreachableStatus } from "../../test/support/cluster-builder.ts";
+import { buildStandbyCluster, createUnreachableStatus } from "../../test/support/fixtures/cluster-builder.ts";
 import {
   buildPageModel,
   createFixtureConsole,
   fetchPage,
   INCIDENTS,
   LOADED_DATA,
-} from "../../test/support/console-fixtures.ts";
+} from "../../test/support/fixtures/console-fixtures.ts";
 import { statusResponseSchema } from "./openapi.ts";
 
 const fetchStandbyPage = (path: string, fixture = buildStandbyCluster()) => {

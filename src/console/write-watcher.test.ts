@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import { WRITES_FAILING, WRITES_OK } from "../../test/support/console-fixtures.ts";
-import type { WriteAvailability } from "../cluster/availability.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
+import { WRITES_FAILING, WRITES_OK } from "../../test/support/fixtures/console-fixtures.ts";
+import type { WriteAvailability } from "../cluster/availability/availability.ts";
 import { WriteWatcher } from "./write-watcher.ts";
 
 /** Starts a probe of redis-master at time 0. It stays pending until `finish` is called. */

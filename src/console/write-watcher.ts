@@ -1,5 +1,5 @@
 import type { Clock } from "../base/clock.ts";
-import type { WriteAvailability } from "../cluster/availability.ts";
+import type { WriteAvailability } from "../cluster/availability/availability.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import {
   describeUnresponsiveNode,

@@ -2,7 +2,7 @@ import {
   getForeignListenerHint,
   listNodesWithAddressTaken,
   describeForeignListeners,
-} from "../cluster/foreign-listeners.ts";
+} from "../cluster/advice/foreign-listeners.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../cluster/snapshot.ts";
 import { isConnectedReplica, formatNodeOrAddress, describeMissingMaster } from "../cluster/cluster-view.ts";
 import { VedetteError } from "../base/errors.ts";

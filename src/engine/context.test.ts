@@ -1,13 +1,13 @@
 import { NO_SECRETS } from "../runtimes/interface/credentials.ts";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { createClusterBuilder } from "../../test/support/cluster-builder.ts";
-import { createFakeLease } from "../../test/support/fake-lease.ts";
-import { FakeRedis } from "../../test/support/fake-redis.ts";
+import { createClusterBuilder } from "../../test/support/fixtures/cluster-builder.ts";
+import { createFakeLease } from "../../test/support/fakes/fake-lease.ts";
+import { FakeRedis } from "../../test/support/fakes/fake-redis.ts";
 import type { NodeProcess } from "../cluster/snapshot.ts";
 import { createContext, withLease } from "./context.ts";
 import { observeCluster } from "./observe-cluster.ts";
-import { createMemoryStore } from "../../test/support/memory-store.ts";
-import { createFakeRuntime } from "../../test/support/fake-runtime.ts";
+import { createMemoryStore } from "../../test/support/fakes/memory-store.ts";
+import { createFakeRuntime } from "../../test/support/fakes/fake-runtime.ts";
 
 /** Listens on the port of the only Redis node and reports process ID 7. */
 let server: FakeRedis;

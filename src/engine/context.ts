@@ -1,7 +1,7 @@
 import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { systemClock, type Clock } from "../base/clock.ts";
 import { IdleTimeout } from "../base/idle-timeout.ts";
-import type { ObserveOptions } from "../cluster/batch-query.ts";
+import type { ObserveOptions } from "../cluster/status/batch-query.ts";
 import type { OperationKind } from "../cluster/snapshot.ts";
 import { UsageError } from "../base/errors.ts";
 import { advise, APPLY_CONFIG, vedette } from "../base/remedy.ts";
@@ -31,7 +31,7 @@ import type { AclUser } from "../config/acl-users.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { Reporter } from "../base/reporter.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
-import { RESUME_LEASE_NAME } from "../cluster/failover-pause.ts";
+import { RESUME_LEASE_NAME } from "../cluster/failover/failover-pause.ts";
 import { assertRecordsIntact, nullIfDamaged } from "./damaged-records.ts";
 import { migrateState } from "./migrate-state.ts";
 

@@ -1,5 +1,5 @@
 import { describeError } from "../base/errors.ts";
-import type { DamagedRecord } from "../cluster/maintenance-status.ts";
+import type { DamagedRecord } from "../cluster/status/maintenance-status.ts";
 import {
   EXTERNAL_MASTER_LOGIN_RECORD,
   EXTERNAL_MASTER_RECORD,

@@ -1,5 +1,5 @@
 import { text } from "node:stream/consumers";
-import { hasDiverged } from "../cluster/divergence.ts";
+import { hasDiverged } from "../cluster/failover/divergence.ts";
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { ObservingContext } from "./context.ts";

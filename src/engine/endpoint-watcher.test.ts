@@ -1,7 +1,7 @@
 import { setImmediate as settle } from "node:timers/promises";
 import { expect, it, vi } from "vitest";
-import { createAcceptedWrites, createFailedWrites } from "../cluster/availability.ts";
-import type { EndpointAvailability } from "../cluster/endpoint-availability.ts";
+import { createAcceptedWrites, createFailedWrites } from "../cluster/availability/availability.ts";
+import type { EndpointAvailability } from "../cluster/availability/endpoint-availability.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ObservingContext } from "./context.ts";
 import { ENDPOINT_INTERVAL_MS, EndpointWatcher } from "./endpoint-watcher.ts";

@@ -1,6 +1,6 @@
 import { describeError } from "../base/errors.ts";
-import type { WriteAvailability } from "../cluster/availability.ts";
-import type { EndpointAvailability } from "../cluster/endpoint-availability.ts";
+import type { WriteAvailability } from "../cluster/availability/availability.ts";
+import type { EndpointAvailability } from "../cluster/availability/endpoint-availability.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import type { ObservingContext } from "./context.ts";

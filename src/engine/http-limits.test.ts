@@ -8,7 +8,7 @@ import {
   connectRawClient,
   countOpenClients,
   formatGetRequest,
-} from "../../test/support/http-flood.ts";
+} from "../../test/support/attacks/http-flood.ts";
 import { HTTP_SERVER_OPTIONS, serveWithLimits } from "./http-limits.ts";
 
 let server: Server;

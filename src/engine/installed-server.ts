@@ -1,4 +1,4 @@
-import type { InstalledServerBuild } from "../cluster/server-build.ts";
+import type { InstalledServerBuild } from "../cluster/versions/server-build.ts";
 import type { Context } from "./context.ts";
 import { runBinary } from "./run-binary.ts";
 

@@ -6,7 +6,7 @@ import type {
   SentinelStatus,
   Snapshot,
 } from "../cluster/snapshot.ts";
-import { canBeRunning } from "../cluster/host-status.ts";
+import { canBeRunning } from "../cluster/status/host-status.ts";
 import { LogReader } from "../runtimes/shared/logs/log-reader.ts";
 import type { LogLine } from "../runtimes/shared/logs/log-lines.ts";
 import {
@@ -20,8 +20,8 @@ import {
 } from "../runtimes/shared/logs/log-errors.ts";
 import type { ObservingRuntime } from "../runtimes/runtime.ts";
 import type { NodeId, ClusterNode } from "../config/topology.ts";
-import { parseLinkError, parseSystemError } from "../cluster/failure-cause.ts";
-import type { LoggedError } from "../cluster/node-causes.ts";
+import { parseLinkError, parseSystemError } from "../cluster/advice/failure-cause.ts";
+import type { LoggedError } from "../cluster/advice/node-causes.ts";
 
 type LogSource = Pick<ObservingRuntime, "logs">;
 

@@ -1,4 +1,4 @@
-import type { HistoryPosition, NodePositions } from "../cluster/reverted-master-decision.ts";
+import type { HistoryPosition, NodePositions } from "../cluster/failover/reverted-master-decision.ts";
 import type { RedisOnDiskState } from "../runtimes/interface/node-records.ts";
 import type { Context } from "./context.ts";
 

@@ -1,10 +1,10 @@
 import { markObserverStarved } from "../cluster/checks/starvation-checks.ts";
 import { isSlowedDown, isStarved, stretchTimeout } from "../base/cpu-starvation.ts";
-import { listNodesWithAddressTaken } from "../cluster/foreign-listeners.ts";
-import { collectSnapshot } from "../cluster/collect-snapshot.ts";
-import { needsDataChoice } from "../cluster/data-choice.ts";
-import { getActiveFailoverPause } from "../cluster/failover-pause.ts";
-import { LOADING_STATE } from "../cluster/redis-status.ts";
+import { listNodesWithAddressTaken } from "../cluster/advice/foreign-listeners.ts";
+import { collectSnapshot } from "../cluster/status/collect-snapshot.ts";
+import { needsDataChoice } from "../cluster/failover/data-choice.ts";
+import { getActiveFailoverPause } from "../cluster/failover/failover-pause.ts";
+import { LOADING_STATE } from "../cluster/status/redis-status.ts";
 import type {
   FailoverPauseStatus,
   RedisStatus,
@@ -12,7 +12,10 @@ import type {
   SentinelStatus,
   Snapshot,
 } from "../cluster/snapshot.ts";
-import type { UncommittedRestoreStatus, PasswordRotationStatus } from "../cluster/maintenance-status.ts";
+import type {
+  UncommittedRestoreStatus,
+  PasswordRotationStatus,
+} from "../cluster/status/maintenance-status.ts";
 import { describeMissingMaster } from "../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import { advise, vedette } from "../base/remedy.ts";

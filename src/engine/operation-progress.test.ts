@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
 import type { Context } from "./context.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import { filterNotableEvents, formatHistoryRow } from "../features/history/history-entries.ts";

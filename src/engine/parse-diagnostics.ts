@@ -5,7 +5,7 @@ import type {
   AclDenial,
   SlowCommand,
   AclUserDiagnostics,
-} from "../cluster/diagnostic-data.ts";
+} from "../cluster/status/diagnostic-data.ts";
 import { formatPasswordHashRule } from "../runtimes/shared/node-config/auth-config.ts";
 import { parseSlowlog } from "../redis/diagnostic-replies.ts";
 import { isPasswordSetting } from "../config/reserved-directives.ts";

@@ -1,6 +1,6 @@
 import { pollLastValue, pollUntil } from "../base/clock.ts";
-import { checkPreconditions, type OperationToCheck } from "../cluster/check-preconditions.ts";
-import { checkClusterIsManaged } from "../cluster/preconditions.ts";
+import { checkPreconditions, type OperationToCheck } from "../cluster/preconditions/check-preconditions.ts";
+import { checkClusterIsManaged } from "../cluster/preconditions/preconditions.ts";
 import {
   isWritableMaster,
   createSnapshotWithTopology,
@@ -10,7 +10,7 @@ import {
   getForeignListenerHint,
   listNodesWithAddressTaken,
   describeForeignListeners,
-} from "../cluster/foreign-listeners.ts";
+} from "../cluster/advice/foreign-listeners.ts";
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { listChangedPeerSettings } from "../runtimes/shared/node-config/access-settings.ts";
 import { UsageError, VedetteError, createRefusalError } from "../base/errors.ts";
@@ -21,8 +21,8 @@ import { loadContextForRunningNodes, requireNode, type Context } from "./context
 import { observeCluster } from "./observe-cluster.ts";
 import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
-import { canBeRunning } from "../cluster/host-status.ts";
-import { checkHostsAvailable, type RequiredNodes } from "../cluster/unavailable-hosts.ts";
+import { canBeRunning } from "../cluster/status/host-status.ts";
+import { checkHostsAvailable, type RequiredNodes } from "../cluster/preconditions/unavailable-hosts.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 
 /**

@@ -3,10 +3,10 @@ import {
   createClusterBuilder,
   createUnreachableStatus,
   FIXTURE_NOW,
-} from "../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../test/support/fake-redis.ts";
-import { explainWriteError } from "../cluster/availability.ts";
-import { classifyQueryFailure } from "../cluster/failure-cause.ts";
+} from "../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../test/support/fakes/fake-redis.ts";
+import { explainWriteError } from "../cluster/availability/availability.ts";
+import { classifyQueryFailure } from "../cluster/advice/failure-cause.ts";
 import type { RedisStatus } from "../cluster/snapshot.ts";
 import { mapNodes } from "../config/topology.ts";
 import { RedisError } from "../redis/redis-error.ts";

@@ -9,15 +9,15 @@ import {
   type Availability,
   type WriteAvailability,
   type WriteProbePlan,
-} from "../cluster/availability.ts";
-import { queryNodeBatch, type BatchCommand } from "../cluster/batch-query.ts";
+} from "../cluster/availability/availability.ts";
+import { queryNodeBatch, type BatchCommand } from "../cluster/status/batch-query.ts";
 import {
   evaluateEndpoint,
   listClientEndpoints,
   type ClientEndpoint,
   type EndpointAvailability,
-} from "../cluster/endpoint-availability.ts";
-import { isAtMaxClients } from "../cluster/failure-cause.ts";
+} from "../cluster/availability/endpoint-availability.ts";
+import { isAtMaxClients } from "../cluster/advice/failure-cause.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ServerEndpoint, Topology } from "../config/topology.ts";
 import { WRITE_OUTAGE_RECORD } from "../state/state-records.ts";

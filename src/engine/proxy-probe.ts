@@ -1,4 +1,4 @@
-import { findReachableProxyHost } from "../cluster/endpoint-availability.ts";
+import { findReachableProxyHost } from "../cluster/availability/endpoint-availability.ts";
 import { queryInfo, withConnection } from "../redis/connection.ts";
 import { getReplicationInfo, getServerInfo } from "../redis/info.ts";
 import type { Address } from "../cluster/snapshot.ts";

@@ -4,14 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { NO_SECRETS } from "../runtimes/interface/credentials.ts";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../test/support/fake-redis.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../test/support/fakes/fake-redis.ts";
 import type { SentinelNode } from "../config/topology.ts";
 import { createContext, type Context } from "./context.ts";
 import type { ClusterEvent } from "../features/history/cluster-event.ts";
 import { GaplessSentinelSubscription } from "../features/history/event-stream.ts";
 import { SentinelSubscription } from "./sentinel-subscription.ts";
-import { createFakeRuntime, type RuntimeParts } from "../../test/support/fake-runtime.ts";
+import { createFakeRuntime, type RuntimeParts } from "../../test/support/fakes/fake-runtime.ts";
 
 const MASTER_DETAILS = "master mymaster 127.0.0.1 6379";
 

@@ -2,7 +2,7 @@ import { warnOfRemovedProtections } from "./actions/removed-protections.ts";
 import { awaitSupervisorStart, beginSupervisorStart, startSupervisor } from "./actions/start-supervisor.ts";
 import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { VedetteError } from "../base/errors.ts";
-import { checkPreconditions } from "../cluster/check-preconditions.ts";
+import { checkPreconditions } from "../cluster/preconditions/check-preconditions.ts";
 import { findNodeByAddress, type NodeId } from "../config/topology.ts";
 import { recordAssignedEpoch } from "../state/failover-log.ts";
 import { FAILOVER_PAUSE_RECORD } from "../state/state-records.ts";

@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import { createFakeLease } from "../../test/support/fake-lease.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
+import { createFakeLease } from "../../test/support/fakes/fake-lease.ts";
 import { VedetteError } from "../base/errors.ts";
 import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { createContext, type Context } from "./context.ts";

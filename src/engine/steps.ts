@@ -1,5 +1,5 @@
 import type { Address } from "../cluster/snapshot.ts";
-import type { StandbyMarker, StandbyRecord } from "../cluster/standby-status.ts";
+import type { StandbyMarker, StandbyRecord } from "../cluster/standby/standby-status.ts";
 import type { FailoverPauseRecord } from "../state/state-records.ts";
 import type { InitialMaster, StopMode } from "../runtimes/interface/node-host.ts";
 import type { OwnedResource, DesiredNodeState } from "../runtimes/runtime.ts";

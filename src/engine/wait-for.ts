@@ -6,10 +6,10 @@ import {
   findConvergenceIssues,
   isIssueAbout,
   type ConvergenceIssue,
-} from "../cluster/convergence.ts";
-import { ResyncLoopDetector } from "../cluster/resync-loop.ts";
+} from "../cluster/availability/convergence.ts";
+import { ResyncLoopDetector } from "../cluster/failover/resync-loop.ts";
 import type { RedisStatus, Snapshot, SentinelStatus } from "../cluster/snapshot.ts";
-import { isDataLoadFailure } from "../cluster/failure-cause.ts";
+import { isDataLoadFailure } from "../cluster/advice/failure-cause.ts";
 import { VedetteError } from "../base/errors.ts";
 import { formatAdvice } from "../base/program-name.ts";
 import { advise, isCommandPart, joinAdvice, vedette, type Remedy } from "../base/remedy.ts";

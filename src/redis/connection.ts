@@ -91,7 +91,7 @@ export interface RedisConnection {
 
 /**
  * The error text for a connection that closes during the TLS handshake. Redis rejects excess clients before
- * the handshake (acceptCommonHandler), so it cannot send a reason. src/cluster/failure-cause.ts matches "max number of clients".
+ * the handshake (acceptCommonHandler), so it cannot send a reason. src/cluster/advice/failure-cause.ts matches "max number of clients".
  */
 const CLOSED_BEFORE_HANDSHAKE =
   "the server closed the connection before the TLS handshake; it may have reached its max number of clients";

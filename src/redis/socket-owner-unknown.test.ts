@@ -4,7 +4,7 @@ import { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { FakeRedis } from "../../test/support/fake-redis.ts";
+import { FakeRedis } from "../../test/support/fakes/fake-redis.ts";
 import { connect } from "./connection.ts";
 import { assertTrustedSocketOwner, findServerUid } from "./socket-owner.ts";
 

@@ -5,7 +5,7 @@ import { endianness, tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
-import { FakeRedis } from "../../test/support/fake-redis.ts";
+import { FakeRedis } from "../../test/support/fakes/fake-redis.ts";
 import { issueCertificate, createCertificateAuthority } from "../certificates/certificate-authority.ts";
 import { connect } from "./connection.ts";
 import {

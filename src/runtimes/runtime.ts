@@ -1,7 +1,7 @@
 import type { Remedy } from "../base/remedy.ts";
 import type { Durability } from "../config/settings/durability.ts";
 import type { OperationKind, SupervisorStatus } from "../cluster/snapshot.ts";
-import type { PasswordSecretChanges } from "../cluster/maintenance-status.ts";
+import type { PasswordSecretChanges } from "../cluster/status/maintenance-status.ts";
 import type { ClusterNode, NodeId } from "../config/topology.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../state/cluster-store.ts";

@@ -1,4 +1,4 @@
-import type { NodeScript, ScriptHeartbeat } from "../cluster/node-scripts.ts";
+import type { NodeScript, ScriptHeartbeat } from "../cluster/status/node-scripts.ts";
 import type { NodeId, RuntimeKind, Topology } from "../config/topology.ts";
 import { getScriptVersion } from "./control-plane/package-files.ts";
 import type { NodeDataFileManager } from "./interface/node-data.ts";

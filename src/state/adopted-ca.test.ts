@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { issueCertificateChain } from "../../test/support/certificate-chain.ts";
+import { issueCertificateChain } from "../../test/support/tls/certificate-chain.ts";
 import type { TlsSettings } from "../config/settings/security-settings.ts";
 import { addAdoptedCa, omitAdoptedCa, writeAdoptedCa } from "./adopted-ca.ts";
 

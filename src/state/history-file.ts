@@ -1,7 +1,7 @@
 import { appendFileSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { getErrorCode } from "../base/errors.ts";
-import type { RecordedPeriod } from "../cluster/recorded-availability.ts";
+import type { RecordedPeriod } from "../cluster/availability/recorded-availability.ts";
 import type { NodeId } from "../config/topology.ts";
 import { tryParseJson, withOpenFile, readBytesAt } from "../base/file-reads.ts";
 

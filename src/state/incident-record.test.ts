@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createMemoryStore } from "../../test/support/memory-store.ts";
+import { createMemoryStore } from "../../test/support/fakes/memory-store.ts";
 import { listOpenIncidents, type Incident } from "../cluster/incident.ts";
 import { INCIDENTS_RECORD, recordIncident } from "./incident-record.ts";
 

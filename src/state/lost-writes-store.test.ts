@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createMemoryStore, createStoreWithUnreachableBlobs } from "../../test/support/memory-store.ts";
+import { createMemoryStore, createStoreWithUnreachableBlobs } from "../../test/support/fakes/memory-store.ts";
 import { BlobUnreachableError, type ClusterStore } from "./cluster-store.ts";
 import { deleteLostWritesEntry, saveLostWrites, scanLostWrites } from "./lost-writes-store.ts";
 

@@ -6,7 +6,7 @@ import {
   type MemoryGrowth,
   type MemoryOverhead,
   type WithGrowth,
-} from "../cluster/key-census.ts";
+} from "../cluster/key-groups/key-census.ts";
 import type { StateRecord } from "./cluster-store.ts";
 
 const overheadSchema = z.object({

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { createRefusalError } from "../base/errors.ts";
 import { advise, vedette } from "../base/remedy.ts";
-import { REPLACED_VALUES_ID_PATTERN } from "../cluster/safety-copy-id.ts";
+import { REPLACED_VALUES_ID_PATTERN } from "../cluster/recovery/safety-copy-id.ts";
 import { DamagedRecordError, type ClusterStore, type StateRecord, type StoredBlob } from "./cluster-store.ts";
 import { LOST_WRITES_FOLDER } from "./lost-writes-store.ts";
 

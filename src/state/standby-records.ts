@@ -4,7 +4,7 @@ import {
   STANDBY_PROBLEM_KINDS,
   type StandbyProgress,
   type StandbyRecord,
-} from "../cluster/standby-status.ts";
+} from "../cluster/standby/standby-status.ts";
 import type { StateRecord } from "./cluster-store.ts";
 
 const timeSchema = z.number().nullable();

@@ -13,7 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
 import { UsageError } from "../base/errors.ts";
 import type { Topology } from "../config/topology.ts";
 import { getStatePaths } from "./state-paths.ts";

@@ -13,11 +13,11 @@ import type {
   AlertDeliveryFailures,
   CertificateRenewalStatus,
   SwitchoverSchedule,
-} from "../cluster/maintenance-status.ts";
-import type { AvailabilityHeartbeat } from "../cluster/recorded-availability.ts";
-import { CrowdedNodes, MasterActivity } from "../cluster/node-activity-report.ts";
-import { ScriptProblems } from "../cluster/node-scripts.ts";
-import { AssessedSafetyCopy } from "../cluster/safety-copy.ts";
+} from "../cluster/status/maintenance-status.ts";
+import type { AvailabilityHeartbeat } from "../cluster/availability/recorded-availability.ts";
+import { CrowdedNodes, MasterActivity } from "../cluster/resources/node-activity-report.ts";
+import { ScriptProblems } from "../cluster/status/node-scripts.ts";
+import { AssessedSafetyCopy } from "../cluster/recovery/safety-copy.ts";
 import type { StateRecord } from "./cluster-store.ts";
 import { ImportedBackupOrigin } from "./backup-origin.ts";
 import { advise, vedette } from "../base/remedy.ts";

@@ -1,4 +1,4 @@
-import { TakeoverCheck, TakeoverClaim } from "../cluster/takeover-status.ts";
+import { TakeoverCheck, TakeoverClaim } from "../cluster/recovery/takeover-status.ts";
 import type { StateRecord } from "./cluster-store.ts";
 
 /** If it is missing, the next check finds the same records in the store. */

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import type { Availability, WriteFailureCause } from "../cluster/availability.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
+import type { Availability, WriteFailureCause } from "../cluster/availability/availability.ts";
 import { AvailabilityRecorder, type AvailabilityEvent } from "./availability-recorder.ts";
 
 const { nodes } = buildDefaultCluster().snapshot;

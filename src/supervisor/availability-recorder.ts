@@ -1,10 +1,10 @@
 import prettyMs from "pretty-ms";
-import type { Availability, AvailabilityAnswer } from "../cluster/availability.ts";
+import type { Availability, AvailabilityAnswer } from "../cluster/availability/availability.ts";
 import {
   MAX_PROBE_GAP_MS,
   type RecordedCheck,
   type RecordedPeriod,
-} from "../cluster/recorded-availability.ts";
+} from "../cluster/availability/recorded-availability.ts";
 import type { RedisStatus } from "../cluster/snapshot.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 

@@ -1,13 +1,13 @@
 import { MAX_TIMER_MS } from "../base/clock.ts";
-import { findMajorityMaster } from "../cluster/assemble-snapshot.ts";
+import { findMajorityMaster } from "../cluster/status/assemble-snapshot.ts";
 import {
   createAcceptedWrites,
   createFencedWrites,
   explainWriteError,
   selectWriteTarget,
   type WriteAvailability,
-} from "../cluster/availability.ts";
-import { queryNodeBatch, type BatchCommand } from "../cluster/batch-query.ts";
+} from "../cluster/availability/availability.ts";
+import { queryNodeBatch, type BatchCommand } from "../cluster/status/batch-query.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
 import { getConnectTarget } from "../config/topology.ts";

@@ -1,14 +1,14 @@
 import { NO_SECRETS } from "../runtimes/interface/credentials.ts";
 import { beforeEach, describe, expect, it } from "vitest";
-import { createClusterBuilder } from "../../test/support/cluster-builder.ts";
-import { createFakeLease } from "../../test/support/fake-lease.ts";
+import { createClusterBuilder } from "../../test/support/fixtures/cluster-builder.ts";
+import { createFakeLease } from "../../test/support/fakes/fake-lease.ts";
 import type { Clock } from "../base/clock.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { createContext, type Context } from "../engine/context.ts";
 import { ProcessRestarter } from "./process-restarter.ts";
-import { createMemoryStore } from "../../test/support/memory-store.ts";
-import { createFakeRuntime } from "../../test/support/fake-runtime.ts";
-import { parseExitError } from "../cluster/failure-cause.ts";
+import { createMemoryStore } from "../../test/support/fakes/memory-store.ts";
+import { createFakeRuntime } from "../../test/support/fakes/fake-runtime.ts";
+import { parseExitError } from "../cluster/advice/failure-cause.ts";
 
 let now: number;
 let table: Map<string, NodeProcess>;

@@ -1,5 +1,5 @@
 import { getActiveOperation } from "../cluster/cluster-view.ts";
-import { canSentinelsReplaceMaster } from "../cluster/failover-readiness.ts";
+import { canSentinelsReplaceMaster } from "../cluster/failover/failover-readiness.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
 import { tryWithRepairLease, type Context } from "../engine/context.ts";
@@ -7,7 +7,7 @@ import { inspectLocalNodes } from "../runtimes/interface/node-host.ts";
 import { isOnLocalHost, type NodeId } from "../config/topology.ts";
 import { decideRestart } from "./restart-policy.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
-import type { LoggedError } from "../cluster/node-causes.ts";
+import type { LoggedError } from "../cluster/advice/node-causes.ts";
 
 /** A set of processes that can be inspected and started: the nodes or the auxiliary services. */
 export interface StartableProcesses {

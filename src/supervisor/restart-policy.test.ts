@@ -5,7 +5,7 @@ import {
   getCrashLoopDelayMs,
   type RestartPolicyInput,
 } from "./restart-policy.ts";
-import { parseExitError } from "../cluster/failure-cause.ts";
+import { parseExitError } from "../cluster/advice/failure-cause.ts";
 
 function createInput(overrides: Partial<RestartPolicyInput> = {}): RestartPolicyInput {
   return {

@@ -1,5 +1,5 @@
-import { isDataLoadFailure } from "../cluster/failure-cause.ts";
-import type { LoggedError } from "../cluster/node-causes.ts";
+import { isDataLoadFailure } from "../cluster/advice/failure-cause.ts";
+import type { LoggedError } from "../cluster/advice/node-causes.ts";
 
 /**
  * The inputs of the policy that decides when an exited node is restarted.

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
 import { systemClock } from "../base/clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { createRoleLabelTask } from "./role-label-task.ts";

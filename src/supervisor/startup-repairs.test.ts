@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder, buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
 import {
   findSafeStartConfigReverts,
   listHeldFencedNodes,

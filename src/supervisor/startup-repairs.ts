@@ -1,12 +1,12 @@
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
 import type { RestartHolds } from "../runtimes/interface/node-host.ts";
-import { describePromotionEviction, estimatePromotionEviction } from "../cluster/eviction.ts";
+import { describePromotionEviction, estimatePromotionEviction } from "../cluster/resources/eviction.ts";
 import { isConnectedReplica } from "../cluster/cluster-view.ts";
-import { hasDiverged } from "../cluster/divergence.ts";
-import { isEmptiedByResync } from "../cluster/external-master.ts";
-import { FENCE_SETTINGS, getMinReplicasSettings } from "../cluster/fence-settings.ts";
-import { getReplacement } from "../cluster/takeover-status.ts";
+import { hasDiverged } from "../cluster/failover/divergence.ts";
+import { isEmptiedByResync } from "../cluster/status/external-master.ts";
+import { FENCE_SETTINGS, getMinReplicasSettings } from "../cluster/failover/fence-settings.ts";
+import { getReplacement } from "../cluster/recovery/takeover-status.ts";
 
 /**
  * A repair that reverts temporary settings that safe start left on a node, or that keeps a replica from being

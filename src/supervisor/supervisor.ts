@@ -1,5 +1,5 @@
 import { getActiveOperation } from "../cluster/cluster-view.ts";
-import { listConvergenceIssues } from "../cluster/convergence.ts";
+import { listConvergenceIssues } from "../cluster/availability/convergence.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
 import { canControlNodes, requireNode, type ObservingContext } from "../engine/context.ts";
@@ -11,7 +11,7 @@ import { concludeAbandonedSwitchover } from "../features/failover/switchover/con
 import { shortenInfoPeriod } from "../engine/actions/sentinel-periods.ts";
 import { readAuxServiceExitReason, readNodeExitReason } from "../engine/log-reasons.ts";
 import type { ReplicationPositions } from "../runtimes/interface/node-records.ts";
-import { isLeadSupervisor } from "../cluster/lead-supervisor.ts";
+import { isLeadSupervisor } from "../cluster/status/lead-supervisor.ts";
 import { formatLocalHostSuffix, findNodeByAddress, isOnLocalHost, type NodeId } from "../config/topology.ts";
 import {
   needsFreshestReplica,

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
+import { createMemoryStore } from "../../test/support/fakes/memory-store.ts";
 import type { Clock } from "../base/clock.ts";
-import type { Availability, WriteAvailability } from "../cluster/availability.ts";
+import type { Availability, WriteAvailability } from "../cluster/availability/availability.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ObservingContext } from "../engine/context.ts";
 import { AVAILABILITY_HEARTBEAT_RECORD, WRITE_OUTAGE_RECORD } from "../state/state-records.ts";

@@ -5,8 +5,8 @@ import {
   evaluateFailover,
   type Availability,
   type WriteAvailability,
-} from "../cluster/availability.ts";
-import { HEARTBEAT_INTERVAL_MS, MAX_PROBE_GAP_MS } from "../cluster/recorded-availability.ts";
+} from "../cluster/availability/availability.ts";
+import { HEARTBEAT_INTERVAL_MS, MAX_PROBE_GAP_MS } from "../cluster/availability/recorded-availability.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ObservingContext } from "../engine/context.ts";
 import { EndpointWatcher } from "../engine/endpoint-watcher.ts";

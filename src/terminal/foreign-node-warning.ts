@@ -1,4 +1,4 @@
-import { listNodesWithAddressTaken, describeForeignListeners } from "../cluster/foreign-listeners.ts";
+import { listNodesWithAddressTaken, describeForeignListeners } from "../cluster/advice/foreign-listeners.ts";
 import type { Context } from "../engine/context.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
 import type { Io } from "./io.ts";

@@ -1,4 +1,4 @@
-import { withRecordedDefaultImage } from "../cluster/default-image-policy.ts";
+import { withRecordedDefaultImage } from "../cluster/versions/default-image-policy.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import { createDockerRuntime } from "../runtimes/docker/docker-runtime.ts";
 import { createKubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { parseTestTopology } from "../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../test/support/fixtures/topology-text.ts";
 import { createRedactor } from "../features/diagnostics/support-bundle/redact.ts";
 import { sanitizeLog } from "../features/diagnostics/support-bundle/collect-logs.ts";
 import { findAuxServiceError } from "../runtimes/shared/logs/log-errors.ts";

@@ -1,5 +1,5 @@
 import { expect, it, vi } from "vitest";
-import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
 import type { Context } from "../engine/context.ts";
 import { createDisruptiveImpact, type Operation } from "../engine/operation.ts";
 import { runOperationInCli, type OperationPresenter } from "./run-operation.ts";

@@ -6,7 +6,7 @@ import {
   countOpenClients,
   formatGetRequest,
   type RawClient,
-} from "../support/http-flood.ts";
+} from "../support/attacks/http-flood.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";

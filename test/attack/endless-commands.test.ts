@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
-import type { OverloadEvent } from "../../src/cluster/maintenance-status.ts";
+import type { OverloadEvent } from "../../src/cluster/status/maintenance-status.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { requireNode } from "../../src/engine/context.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { getConnectTarget } from "../../src/config/topology.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
-import { startCommandFlood } from "../support/command-flood.ts";
+import { startCommandFlood } from "../support/attacks/command-flood.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 

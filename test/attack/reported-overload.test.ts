@@ -4,7 +4,7 @@ import { connect } from "../../src/redis/connection.ts";
 import { getConnectTarget, type RedisNode } from "../../src/config/topology.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { SHORT_DOWN_AFTER_YAML, type LiveCluster } from "../support/live-cluster.ts";
-import { createMonitoredCluster } from "../support/monitored-cluster.ts";
+import { createMonitoredCluster } from "../support/clusters/monitored-cluster.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 const YAML = `redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\n`;

@@ -10,7 +10,7 @@ import { formatConfLine } from "../../src/render/redis/conf-syntax.ts";
 import { listSentinelConfLines } from "../../src/render/redis/sentinel-conf.ts";
 import { renderAuthLines } from "../../src/runtimes/shared/node-config/auth-config.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
-import { createUniformPasswords } from "../support/security-fixtures.ts";
+import { createUniformPasswords } from "../support/fixtures/security-fixtures.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 const SECRET = "a-secret";

@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import { ATTACKS } from "../support/attacks.ts";
+import { ATTACKS } from "../support/attacks/attacks.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
-import { isNonRoot } from "../support/foreign-listener.ts";
+import { isNonRoot } from "../support/faults/foreign-listener.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import {
   ACCESS_LEVELS,
@@ -10,7 +10,7 @@ import {
   THREAT_MATRIX,
   type Attacker,
   type SecurityModeName,
-} from "../support/threat-model.ts";
+} from "../support/attacks/threat-model.ts";
 
 /** Attackers that run as another OS user, which requires root. */
 const NEEDS_ROOT: readonly Attacker[] = [

@@ -1,8 +1,13 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../src/config/load-topology.ts";
 import { buildChartValues } from "../../src/render/kubernetes/chart-values.ts";
-import { findObject, OFFLINE_VALUES, renderTemplates, type RenderedObject } from "../support/helm.ts";
-import { parseTestTopology } from "../support/topology-text.ts";
+import {
+  findObject,
+  OFFLINE_VALUES,
+  renderTemplates,
+  type RenderedObject,
+} from "../support/kubernetes/helm.ts";
+import { parseTestTopology } from "../support/fixtures/topology-text.ts";
 
 const BILLING = { rules: "~billing:* +@default", passwordSecret: "billing-redis" };
 

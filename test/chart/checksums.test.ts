@@ -5,7 +5,7 @@ import { parseTopology } from "../../src/config/load-topology.ts";
 import { listAllNodes } from "../../src/config/topology.ts";
 import { renderContainerNodeConf } from "../../src/render/compose/docker-config-files.ts";
 import { buildContainerStartEnv, buildNodeRunnerEnv } from "../../src/render/node-start-env.ts";
-import { findObject, renderTemplates } from "../support/helm.ts";
+import { findObject, renderTemplates } from "../support/kubernetes/helm.ts";
 
 /** Returns the checksum of each kind of pod, and what the init containers of the nodes write at their start. */
 async function renderPods(config: object) {

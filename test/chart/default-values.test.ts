@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
 import { parseDocument, type Document } from "yaml";
 import { readRepoFile } from "../repo-files.ts";
-import { OFFLINE_VALUES, renderManifest } from "../support/helm.ts";
+import { OFFLINE_VALUES, renderManifest } from "../support/kubernetes/helm.ts";
 import { readChartValues } from "./values-file.ts";
 
 /** `helm upgrade --reuse-values` renders the chart with an earlier values.yaml. These tests use a copy with such a file. */

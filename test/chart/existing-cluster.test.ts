@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { ROLE_LABEL } from "../../src/render/kubernetes/object-helpers.ts";
 import { STATE_FORMAT_VERSION } from "../../src/state/state-format.ts";
-import { findObject, renderNotes, renderTemplates, type RenderedObject } from "../support/helm.ts";
+import { findObject, renderNotes, renderTemplates, type RenderedObject } from "../support/kubernetes/helm.ts";
 import { toPlainObject } from "../../src/base/file-reads.ts";
 
 /** Tests the templates that look up existing objects. */

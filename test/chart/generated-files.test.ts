@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
 import { parse } from "yaml";
-import { RDB_VERSIONS } from "../../src/cluster/version-compatibility.ts";
+import { RDB_VERSIONS } from "../../src/cluster/versions/version-compatibility.ts";
 import { RESERVED_CHART_VALUES } from "../../src/config/rules/kubernetes-rules.ts";
 import { buildChartValues } from "../../src/render/kubernetes/chart-values.ts";
 import { renderDashboards } from "../../src/render/monitoring/dashboards/dashboard-json.ts";
 import { STATE_FORMAT_VERSION } from "../../src/state/state-format.ts";
 import { formatCode, renderTable } from "../docs/markdown-builders.ts";
 import { readRepoFile } from "../repo-files.ts";
-import { parseTestTopology } from "../support/topology-text.ts";
+import { parseTestTopology } from "../support/fixtures/topology-text.ts";
 import { renderAlertsFile } from "./alerts-file.ts";
 import { readChartValues } from "./values-file.ts";
 import { buildValuesSchema } from "./values-schema.ts";

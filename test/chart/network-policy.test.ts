@@ -2,8 +2,13 @@ import type { NetworkPolicySpec } from "kubernetes-types/networking/v1.d.ts";
 import type { ObjectMeta } from "kubernetes-types/meta/v1.d.ts";
 import type { PodSpec } from "kubernetes-types/core/v1.d.ts";
 import { describe, expect, it } from "vitest";
-import { findObject, OFFLINE_VALUES, renderTemplates, type RenderedObject } from "../support/helm.ts";
-import { findSchemaErrors } from "../support/kubernetes-schemas.ts";
+import {
+  findObject,
+  OFFLINE_VALUES,
+  renderTemplates,
+  type RenderedObject,
+} from "../support/kubernetes/helm.ts";
+import { findSchemaErrors } from "../support/kubernetes/kubernetes-schemas.ts";
 
 const BUCKET_RULE = { to: [{ ipBlock: { cidr: "10.0.5.0/24" } }], ports: [{ port: 9000 }] };
 const RESTRICTED = { enabled: true, allowExternalEgress: false };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { findObject, renderTemplates } from "../support/helm.ts";
+import { findObject, renderTemplates } from "../support/kubernetes/helm.ts";
 
 describe("a scale-down", () => {
   it("keeps the permission to relabel the removed pods, and grants none for foreign pods", async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../src/config/load-topology.ts";
-import { findObject, renderTemplates } from "../support/helm.ts";
+import { findObject, renderTemplates } from "../support/kubernetes/helm.ts";
 
 describe("auth.existingSecretKeys", () => {
   it("reaches the pods, the exporter and `helm test`", async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { findObject, renderTemplates } from "../support/helm.ts";
-import { findSchemaErrors } from "../support/kubernetes-schemas.ts";
+import { findObject, renderTemplates } from "../support/kubernetes/helm.ts";
+import { findSchemaErrors } from "../support/kubernetes/kubernetes-schemas.ts";
 
 describe("the ServiceMonitor", () => {
   const serviceMonitor = { enabled: true };

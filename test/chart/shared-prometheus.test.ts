@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { parser } from "@prometheus-io/lezer-promql";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { substituteDashboardVariables } from "../../src/render/monitoring/dashboards/dashboard-catalog.ts";
-import { OFFLINE_VALUES, renderTemplates, type RenderedObject } from "../support/helm.ts";
+import { OFFLINE_VALUES, renderTemplates, type RenderedObject } from "../support/kubernetes/helm.ts";
 
 interface Rule {
   alert?: string;

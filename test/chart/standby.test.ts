@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { findObject, renderTemplates, type RenderedObject } from "../support/helm.ts";
+import { findObject, renderTemplates, type RenderedObject } from "../support/kubernetes/helm.ts";
 
 const createValues = (of: string) => ({
   config: { standby: { of }, backup: { pointInTime: true, s3: { url: "s3://backups/redis" } } },

@@ -19,8 +19,8 @@ import {
   renderTemplates,
   runHelm,
   type RenderedObject,
-} from "../support/helm.ts";
-import { findSchemaErrors } from "../support/kubernetes-schemas.ts";
+} from "../support/kubernetes/helm.ts";
+import { findSchemaErrors } from "../support/kubernetes/kubernetes-schemas.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const MONITORING_PEER = { namespaceSelector: { matchLabels: { team: "monitoring" } } };

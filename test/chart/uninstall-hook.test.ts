@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { findObject, OFFLINE_VALUES, renderTemplates } from "../support/helm.ts";
+import { findObject, OFFLINE_VALUES, renderTemplates } from "../support/kubernetes/helm.ts";
 
 const ARCHIVING = { config: { backup: { pointInTime: true, s3: { url: "s3://backups/redis" } } } };
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { renderNotes, renderTemplates, type RenderedObject } from "../support/helm.ts";
+import { renderNotes, renderTemplates, type RenderedObject } from "../support/kubernetes/helm.ts";
 
 const listSets = (objects: RenderedObject[]) => objects.filter(({ kind }) => kind === "StatefulSet");
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { DOCKER_SCENARIO_IDS, defineDockerDrillTests } from "../support/docker-drills.ts";
+import { DOCKER_SCENARIO_IDS, defineDockerDrillTests } from "../support/docker/docker-drills.ts";
 
 it("includes a drill scenario that only containers support", () => {
   expect(DOCKER_SCENARIO_IDS).toContain("unplugged");

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { getStatePaths } from "../../src/state/state-paths.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { copyPackageTo, runVedetteSync, spawnVedette, type CliResult } from "../support/cli.ts";
-import { setUpDockerEngine, allocateTestSubnet } from "../support/docker-setup.ts";
+import { setUpDockerEngine, allocateTestSubnet } from "../support/docker/docker-setup.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
 import { waitFor } from "../support/wait-timeout.ts";

@@ -1,6 +1,6 @@
 import { it } from "vitest";
-import { allocateTestSubnet, setUpDockerEngine } from "../support/docker-setup.ts";
-import { recoverBeforeStart, testClusterLoss } from "../support/lost-cluster.ts";
+import { allocateTestSubnet, setUpDockerEngine } from "../support/docker/docker-setup.ts";
+import { recoverBeforeStart, testClusterLoss } from "../support/recovery/lost-cluster.ts";
 
 setUpDockerEngine();
 

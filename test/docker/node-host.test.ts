@@ -1,6 +1,6 @@
 import { describe } from "vitest";
-import { setUpDockerEngine, allocateTestSubnet } from "../support/docker-setup.ts";
-import { withJsonSerialization, defineNodeHostContract } from "../support/host-contract.ts";
+import { setUpDockerEngine, allocateTestSubnet } from "../support/docker/docker-setup.ts";
+import { withJsonSerialization, defineNodeHostContract } from "../support/hosts/host-contract.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
 
 describe("Docker runtime with JSON-serialized calls", () => {

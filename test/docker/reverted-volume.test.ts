@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { runVedetteInProcess } from "../support/cli.ts";
-import { setUpDockerEngine, startDockerCluster } from "../support/docker-setup.ts";
-import { MASTER, REPLICA, runOrFail } from "../support/host-crash.ts";
+import { setUpDockerEngine, startDockerCluster } from "../support/docker/docker-setup.ts";
+import { MASTER, REPLICA, runOrFail } from "../support/faults/host-crash.ts";
 import { getVolumeName } from "../../src/config/settings/docker-settings.ts";
 
 const dockerEnv = setUpDockerEngine();

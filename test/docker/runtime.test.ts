@@ -9,16 +9,16 @@ import { readLostWrites } from "../../src/state/lost-writes-store.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
-import { runDrillScenario } from "../support/drill-helpers.ts";
+import { runDrillScenario } from "../support/fixtures/drill-helpers.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
-import { startDockerCluster, setUpDockerEngine, allocateTestSubnet } from "../support/docker-setup.ts";
-import { logIn, withConsole } from "../support/console-attacks.ts";
+import { startDockerCluster, setUpDockerEngine, allocateTestSubnet } from "../support/docker/docker-setup.ts";
+import { logIn, withConsole } from "../support/attacks/console-attacks.ts";
 import { LiveCluster, LONG_DOWN_AFTER_YAML, reserveTestPorts } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
-import { TrackingWriter } from "../support/tracking-writer.ts";
+import { TrackingWriter } from "../support/load/tracking-writer.ts";
 import { listOpenIncidents } from "../../src/cluster/incident.ts";
 import { listSafetyCopies } from "../../src/data/copies/stored-copies.ts";
-import { prepareEncryptedArchive, undoBadWrites } from "../support/undo-scenario.ts";
+import { prepareEncryptedArchive, undoBadWrites } from "../support/undo/undo-scenario.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 describe("Docker runtime", () => {

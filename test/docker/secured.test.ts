@@ -7,19 +7,19 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { buildCertificateReports } from "../../src/features/security/certificate-operations.ts";
 import { NO_CREDENTIALS } from "../../src/redis/access.ts";
 import { listAllNodes } from "../../src/config/topology.ts";
-import { ATTACKS } from "../support/attacks.ts";
+import { ATTACKS } from "../support/attacks/attacks.ts";
 import { runVedetteInProcess, runVedetteSync } from "../support/cli.ts";
-import { importAuxServiceImages } from "../support/docker-image.ts";
+import { importAuxServiceImages } from "../support/docker/docker-image.ts";
 import {
   startDockerCluster,
   setUpDockerEngine,
   allocateTestSubnet,
   SMALL_CLUSTER_YAML,
-} from "../support/docker-setup.ts";
+} from "../support/docker/docker-setup.ts";
 import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../support/live-cluster.ts";
-import { tryNodeCommand, sendPlaintextProbe, listClusterSecrets } from "../support/access-probes.ts";
-import { ACCESS_LEVELS, THREAT_MATRIX } from "../support/threat-model.ts";
-import { ProxiedWriter, TrackingWriter } from "../support/tracking-writer.ts";
+import { tryNodeCommand, sendPlaintextProbe, listClusterSecrets } from "../support/attacks/access-probes.ts";
+import { ACCESS_LEVELS, THREAT_MATRIX } from "../support/attacks/threat-model.ts";
+import { ProxiedWriter, TrackingWriter } from "../support/load/tracking-writer.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 const BILLING = { username: "billing", password: "0123456789abcdef0123456789abcdef" };

@@ -4,9 +4,9 @@ import { expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { connectNode } from "../../src/engine/context.ts";
 import { DEMOTION_CLIENT_NAME } from "../../src/features/failover/promotion/pending-demotion.ts";
-import { setUpDockerEngine, startDockerCluster } from "../support/docker-setup.ts";
+import { setUpDockerEngine, startDockerCluster } from "../support/docker/docker-setup.ts";
 import { waitFor } from "../support/wait-timeout.ts";
-import { watchSentinels } from "../support/watch-sentinels.ts";
+import { watchSentinels } from "../support/clusters/watch-sentinels.ts";
 import { MEDIUM_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
 
 const dockerEnv = setUpDockerEngine();

@@ -3,11 +3,11 @@ import { describe, expect, it } from "vitest";
 import { readText } from "../../src/state/state-files.ts";
 import { getStatePaths } from "../../src/state/state-paths.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
-import { importRedisImage } from "../support/docker-image.ts";
-import { startDockerCluster, setUpDockerEngine, SMALL_CLUSTER_YAML } from "../support/docker-setup.ts";
-import { installFakeNextVersion } from "../support/fake-next-version.ts";
+import { importRedisImage } from "../support/docker/docker-image.ts";
+import { startDockerCluster, setUpDockerEngine, SMALL_CLUSTER_YAML } from "../support/docker/docker-setup.ts";
+import { installFakeNextVersion } from "../support/servers/fake-next-version.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
-import { TrackingWriter } from "../support/tracking-writer.ts";
+import { TrackingWriter } from "../support/load/tracking-writer.ts";
 
 describe("upgrade in Docker", () => {
   const dockerEnv = setUpDockerEngine();

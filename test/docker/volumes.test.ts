@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
 import { getVolumeName } from "../../src/config/settings/docker-settings.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
-import { allocateTestSubnet, setUpDockerEngine, SMALL_CLUSTER_YAML } from "../support/docker-setup.ts";
+import { allocateTestSubnet, setUpDockerEngine, SMALL_CLUSTER_YAML } from "../support/docker/docker-setup.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
-import { mountWithoutHardLinks } from "../support/file-systems.ts";
+import { mountWithoutHardLinks } from "../support/faults/file-systems.ts";
 
 const dockerEnv = setUpDockerEngine();
 

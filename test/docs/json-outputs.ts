@@ -6,15 +6,15 @@ import type { RemedyPart } from "../../src/base/remedy.ts";
 import type { VersionJson } from "../../src/cli/version-command.ts";
 import type { Finding } from "../../src/cluster/finding.ts";
 import type { IncidentJson } from "../../src/cluster/incident.ts";
-import type { ActivityReport } from "../../src/cluster/node-activity-report.ts";
+import type { ActivityReport } from "../../src/cluster/resources/node-activity-report.ts";
 import type {
   NamedAddress,
   SentinelConsensusJson,
   SentinelJson,
   SentinelStatusJson,
   StatusJson,
-} from "../../src/cluster/status-json.ts";
-import type { SwitchoverScheduleJson } from "../../src/cluster/switchover-schedule.ts";
+} from "../../src/cluster/status/status-json.ts";
+import type { SwitchoverScheduleJson } from "../../src/cluster/failover/switchover-schedule.ts";
 import type { promoteOperation, PromotionResult } from "../../src/features/standby/promote.ts";
 import type { Operation } from "../../src/engine/operation.ts";
 import type { adoptOperation } from "../../src/features/adopt/adopt.ts";

@@ -2,7 +2,7 @@ import { loadTopology } from "../../src/config/load-topology.ts";
 import { SupervisorMetrics } from "../../src/features/monitoring/supervisor-metrics.ts";
 import { DASHBOARD_DEFINITIONS } from "../../src/render/monitoring/dashboards/dashboard-catalog.ts";
 import { buildRecordingRules } from "../../src/render/monitoring/recording-rules.ts";
-import { buildDefaultCluster } from "../support/cluster-builder.ts";
+import { buildDefaultCluster } from "../support/fixtures/cluster-builder.ts";
 import { formatCode, formatSentence, joinBlocks, renderTable } from "./markdown-builders.ts";
 
 const INTRODUCTION = `# Metrics

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ALL_HOSTS, CAN_INJECT_FAULTS } from "../support/test-hosts.ts";
+import { ALL_HOSTS, CAN_INJECT_FAULTS } from "../support/hosts/test-hosts.ts";
 import { createOverlapTrial } from "./overlap/overlap-trial.ts";
 import { readRunOptions, runTrials } from "./trial-results.ts";
 

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { expect, it } from "vitest";
 import { createSeededRandom } from "../support/seeded-random.ts";
-import { CAN_INJECT_FAULTS, controlHost, spawnOnHost } from "../support/test-hosts.ts";
+import { CAN_INJECT_FAULTS, controlHost, spawnOnHost } from "../support/hosts/test-hosts.ts";
 import { Checker } from "./checker/checker.ts";
 import { HostsUnderTest } from "./overlap/hosts-under-test.ts";
 import { formatKill } from "./overlap/inject-events.ts";

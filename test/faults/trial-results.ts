@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { inspect } from "node:util";
-import { getSelectedServer, type CurrentServer } from "../support/current-servers.ts";
+import { getSelectedServer, type CurrentServer } from "../support/servers/current-servers.ts";
 import { formatAnswerCounts, type CheckedAnswer } from "./checker/loss-report.ts";
 import { RULES, type Violation } from "./checker/write-rules.ts";
 

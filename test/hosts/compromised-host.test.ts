@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
 import { shellQuote } from "../../src/base/shell-quote.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/test-hosts.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/hosts/test-hosts.ts";
 
 describe.runIf(HAS_HOSTS)("a compromised host", () => {
   const cluster = new HostsCluster();

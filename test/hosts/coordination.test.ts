@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
-import { cutPower, partition } from "../support/host-faults.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
+import { cutPower, partition } from "../support/hosts/host-faults.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
 import {
   CAN_INJECT_FAULTS,
   HOST_NAMES,
   restoreHosts,
   runScriptOnHost,
   spawnOnHost,
-} from "../support/test-hosts.ts";
+} from "../support/hosts/test-hosts.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 import { FORMAT_VARIABLE } from "../../src/features/hosts/deployed-build.ts";
 import { STATE_FORMAT_VERSION } from "../../src/state/state-format.ts";

@@ -7,7 +7,7 @@ import { systemClock } from "../../src/base/clock.ts";
 import { getBackupDir } from "../../src/config/topology.ts";
 import { LOCK_TTL_MS } from "../../src/runtimes/hosts/agent-locks.ts";
 import type { LostWrites } from "../../src/state/lost-writes-store.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
 import {
   CAN_INJECT_FAULTS,
   controlHost,
@@ -16,8 +16,8 @@ import {
   runScriptOnHost,
   SPARE_HOST,
   spawnOnHost,
-} from "../support/test-hosts.ts";
-import { prepareEncryptedArchive, undoBadWrites } from "../support/undo-scenario.ts";
+} from "../support/hosts/test-hosts.ts";
+import { prepareEncryptedArchive, undoBadWrites } from "../support/undo/undo-scenario.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 function waitUntil<T>(description: string, check: () => Promise<T | false | null>): Promise<T> {

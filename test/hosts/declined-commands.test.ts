@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { shellQuote } from "../../src/base/shell-quote.ts";
 import { resolvePackageFile } from "../../src/runtimes/control-plane/package-files.ts";
-import { HostsCluster, readProvisionedState } from "../support/hosts-cluster.ts";
-import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/test-hosts.ts";
+import { HostsCluster, readProvisionedState } from "../support/hosts/hosts-cluster.ts";
+import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/hosts/test-hosts.ts";
 
 const STORE = "profile: store\nsize: small";
 const OUTDATED = "profile: cache\nsize: dev";

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import type { StatusJson } from "../../src/cluster/status-json.ts";
+import type { StatusJson } from "../../src/cluster/status/status-json.ts";
 import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
 import { getHostConfigPath, getHostTargetName } from "../../src/render/systemd/host-layout.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
 import {
   CAN_INJECT_FAULTS,
   controlHost,
@@ -11,7 +11,7 @@ import {
   HOST_NAMES,
   restoreHosts,
   runScriptOnHost,
-} from "../support/test-hosts.ts";
+} from "../support/hosts/test-hosts.ts";
 import { unpackArchive } from "../support/unpack-archive.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 

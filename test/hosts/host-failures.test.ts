@@ -6,10 +6,15 @@ import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { shellQuote } from "../../src/base/shell-quote.ts";
 import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
-import { cutPower, fillDisk, partition, wipeHost } from "../support/host-faults.ts";
-import { HostWriters, measureWritesOnHosts, type HostWriteReport } from "../support/host-writers.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { CAN_INJECT_FAULTS, controlHost, restoreHosts, runScriptOnHost } from "../support/test-hosts.ts";
+import { cutPower, fillDisk, partition, wipeHost } from "../support/hosts/host-faults.ts";
+import { HostWriters, measureWritesOnHosts, type HostWriteReport } from "../support/hosts/host-writers.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import {
+  CAN_INJECT_FAULTS,
+  controlHost,
+  restoreHosts,
+  runScriptOnHost,
+} from "../support/hosts/test-hosts.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 // Every test has a client on each host, and ends with a healthy cluster.

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
-import { partition } from "../support/host-faults.ts";
-import { measureWritesOnHosts, type HostWrite } from "../support/host-writers.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { CAN_INJECT_FAULTS, runScriptOnHost } from "../support/test-hosts.ts";
+import { partition } from "../support/hosts/host-faults.ts";
+import { measureWritesOnHosts, type HostWrite } from "../support/hosts/host-writers.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { CAN_INJECT_FAULTS, runScriptOnHost } from "../support/hosts/test-hosts.ts";
 
 // Every host has a client. The tests compare their times, so the hosts' clocks must agree.
 

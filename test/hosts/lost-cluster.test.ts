@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
 import { getBackupDir } from "../../src/config/topology.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { ARCHIVE_SETTINGS, prepareLostCluster, recoverAfterStart } from "../support/lost-cluster.ts";
-import { HAS_HOSTS, runScriptOnHost } from "../support/test-hosts.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { ARCHIVE_SETTINGS, prepareLostCluster, recoverAfterStart } from "../support/recovery/lost-cluster.ts";
+import { HAS_HOSTS, runScriptOnHost } from "../support/hosts/test-hosts.ts";
 
 it.runIf(HAS_HOSTS)("restores a lost cluster's archive into a new cluster", async () => {
   const cluster = new HostsCluster();

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { CAN_INJECT_FAULTS, controlHost, HOST_NAMES, runScriptOnHost } from "../support/test-hosts.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { CAN_INJECT_FAULTS, controlHost, HOST_NAMES, runScriptOnHost } from "../support/hosts/test-hosts.ts";
 
 /** Returns the arguments of each command in the runbook's code blocks, for a surviving host. */
 function readRunbookCommands(survivor: string): string[][] {

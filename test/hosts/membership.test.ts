@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { toSentinelStatusJson } from "../../src/cluster/status-json.ts";
+import type { toSentinelStatusJson } from "../../src/cluster/status/status-json.ts";
 import { listAllNodes } from "../../src/config/topology.ts";
-import { measureWritesOnHosts } from "../support/host-writers.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
+import { measureWritesOnHosts } from "../support/hosts/host-writers.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
 import {
   CAN_INJECT_FAULTS,
   controlHost,
@@ -10,7 +10,7 @@ import {
   restoreHosts,
   runScriptOnHost,
   SPARE_HOST,
-} from "../support/test-hosts.ts";
+} from "../support/hosts/test-hosts.ts";
 
 const [first = "", second = "", third = ""] = HOST_NAMES;
 const spare = SPARE_HOST ?? "";

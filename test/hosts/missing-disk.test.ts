@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/test-hosts.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/hosts/test-hosts.ts";
 
 // Renaming the parent of a directory while the units are stopped has the same effect as a boot without its disk.
 

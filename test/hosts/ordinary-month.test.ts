@@ -4,12 +4,12 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { shellQuote } from "../../src/base/shell-quote.ts";
-import { partition, signalDataNode } from "../support/host-faults.ts";
-import { HostWriters } from "../support/host-writers.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { startWebhookSink, type NotificationSink } from "../support/notification-sinks.ts";
-import { liveOrdinaryMonth, MONTH_REDIS_CONFIG, MONTH_YAML } from "../support/ordinary-month.ts";
-import { CAN_INJECT_FAULTS, SSH_CONFIG, runScriptOnHost } from "../support/test-hosts.ts";
+import { partition, signalDataNode } from "../support/hosts/host-faults.ts";
+import { HostWriters } from "../support/hosts/host-writers.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { startWebhookSink, type NotificationSink } from "../support/fakes/notification-sinks.ts";
+import { liveOrdinaryMonth, MONTH_REDIS_CONFIG, MONTH_YAML } from "../support/load/ordinary-month.ts";
+import { CAN_INJECT_FAULTS, SSH_CONFIG, runScriptOnHost } from "../support/hosts/test-hosts.ts";
 import { readHostsAccess } from "../workload/read-access.ts";
 
 /** Without the check between two reboots, writes stop for most of a minute. */

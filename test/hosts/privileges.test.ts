@@ -5,10 +5,20 @@ import { shellQuote } from "../../src/base/shell-quote.ts";
 import { resolvePackageFile } from "../../src/runtimes/control-plane/package-files.ts";
 import { probeListen } from "../../src/runtimes/control-plane/processes/port-probes.ts";
 import { spawnVedette } from "../support/cli.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
-import { openTerminal, PRINT_PENDING_INPUT, TYPE_INTO_TERMINALS } from "../support/terminal-session.ts";
-import { HAS_HOSTS, HOST_NAMES, runOnHost, runScriptOnHost, SSH_CONFIG } from "../support/test-hosts.ts";
+import {
+  openTerminal,
+  PRINT_PENDING_INPUT,
+  TYPE_INTO_TERMINALS,
+} from "../support/attacks/terminal-session.ts";
+import {
+  HAS_HOSTS,
+  HOST_NAMES,
+  runOnHost,
+  runScriptOnHost,
+  SSH_CONFIG,
+} from "../support/hosts/test-hosts.ts";
 
 const [FIRST = ""] = HOST_NAMES;
 const POLL = { timeout: 60_000, interval: 250 };

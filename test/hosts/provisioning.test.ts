@@ -5,8 +5,14 @@ import { userInfo } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { resolvePackageFile } from "../../src/runtimes/control-plane/package-files.ts";
-import { HostsCluster, readProvisionedState } from "../support/hosts-cluster.ts";
-import { HAS_HOSTS, HOST_NAMES, runOnHost, runScriptOnHost, SSH_CONFIG } from "../support/test-hosts.ts";
+import { HostsCluster, readProvisionedState } from "../support/hosts/hosts-cluster.ts";
+import {
+  HAS_HOSTS,
+  HOST_NAMES,
+  runOnHost,
+  runScriptOnHost,
+  SSH_CONFIG,
+} from "../support/hosts/test-hosts.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 const [FIRST = "", SECOND = "", THIRD = ""] = HOST_NAMES;

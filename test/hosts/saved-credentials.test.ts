@@ -2,9 +2,9 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { getBackupDir } from "../../src/config/topology.ts";
-import { generateIdentity, identityToRecipient } from "../support/age-keys.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { HAS_HOSTS, runScriptOnHost } from "../support/test-hosts.ts";
+import { generateIdentity, identityToRecipient } from "../support/recovery/age-keys.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { HAS_HOSTS, runScriptOnHost } from "../support/hosts/test-hosts.ts";
 
 it.runIf(HAS_HOSTS)("gives every host of a replacement the lost cluster's passwords and CA", async () => {
   const cluster = new HostsCluster();

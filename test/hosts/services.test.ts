@@ -6,9 +6,9 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
 import { resolvePackageFile } from "../../src/runtimes/control-plane/package-files.ts";
 import { probeListen } from "../../src/runtimes/control-plane/processes/port-probes.ts";
-import { expectConsolePagesToWork } from "../support/console-tour.ts";
-import { getWriterTarget, HostWriters } from "../support/host-writers.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
+import { expectConsolePagesToWork } from "../support/pages/console-tour.ts";
+import { getWriterTarget, HostWriters } from "../support/hosts/host-writers.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
 import {
   CAN_INJECT_FAULTS,
@@ -16,7 +16,7 @@ import {
   restoreHosts,
   runOnHost,
   runScriptOnHost,
-} from "../support/test-hosts.ts";
+} from "../support/hosts/test-hosts.ts";
 
 const VIRTUAL_IP = process.env["TEST_HOSTS_VIRTUAL_IP"];
 const POLL = { timeout: 120_000, interval: 1_000 };

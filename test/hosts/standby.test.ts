@@ -2,11 +2,17 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { Finding } from "../../src/cluster/finding.ts";
-import { generateIdentity, identityToRecipient } from "../support/age-keys.ts";
-import { getWriterTarget, HostWriters } from "../support/host-writers.ts";
-import { getWorkstationAddress, startBucket } from "../support/hosts-bucket.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { ALL_HOSTS, CAN_INJECT_FAULTS, controlHost, restoreHosts, runOnHost } from "../support/test-hosts.ts";
+import { generateIdentity, identityToRecipient } from "../support/recovery/age-keys.ts";
+import { getWriterTarget, HostWriters } from "../support/hosts/host-writers.ts";
+import { getWorkstationAddress, startBucket } from "../support/hosts/hosts-bucket.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import {
+  ALL_HOSTS,
+  CAN_INJECT_FAULTS,
+  controlHost,
+  restoreHosts,
+  runOnHost,
+} from "../support/hosts/test-hosts.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 /** Returns the full name of the cluster whose archive is the only one of another cluster. */

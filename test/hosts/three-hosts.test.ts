@@ -7,11 +7,11 @@ import { expect, it, onTestFinished } from "vitest";
 import { shellQuote } from "../../src/base/shell-quote.ts";
 import type { ProductionChecklistItem } from "../../src/features/diagnostics/doctor/production-checklist.ts";
 import { repoFiles, repoRoot } from "../repo-files.ts";
-import { getWorkstationAddress, startBucket } from "../support/hosts-bucket.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { startWebhookSink } from "../support/notification-sinks.ts";
-import { readPageSteps, toComparableLines } from "../support/page-steps.ts";
-import { openTerminal } from "../support/terminal-session.ts";
+import { getWorkstationAddress, startBucket } from "../support/hosts/hosts-bucket.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { startWebhookSink } from "../support/fakes/notification-sinks.ts";
+import { readPageSteps, toComparableLines } from "../support/pages/page-steps.ts";
+import { openTerminal } from "../support/attacks/terminal-session.ts";
 import {
   CAN_INJECT_FAULTS,
   controlHost,
@@ -19,7 +19,7 @@ import {
   HOST_NAMES,
   runScriptOnHost,
   SSH_CONFIG,
-} from "../support/test-hosts.ts";
+} from "../support/hosts/test-hosts.ts";
 
 const PAGE = "docs/getting-started/three-hosts.md";
 const SEPARATOR = "--- end of block ---";

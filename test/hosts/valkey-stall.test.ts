@@ -1,11 +1,11 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { toSentinelStatusJson } from "../../src/cluster/status-json.ts";
-import { VALKEY_9 } from "../support/current-servers.ts";
-import { signalDataNode } from "../support/host-faults.ts";
-import { COPIED_SERVER_BINARIES, copyServerToHost } from "../support/host-servers.ts";
-import { measureWritesOnHosts } from "../support/host-writers.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { CAN_INJECT_FAULTS, controlHost, HOST_NAMES, SPARE_HOST } from "../support/test-hosts.ts";
+import type { toSentinelStatusJson } from "../../src/cluster/status/status-json.ts";
+import { VALKEY_9 } from "../support/servers/current-servers.ts";
+import { signalDataNode } from "../support/hosts/host-faults.ts";
+import { COPIED_SERVER_BINARIES, copyServerToHost } from "../support/hosts/host-servers.ts";
+import { measureWritesOnHosts } from "../support/hosts/host-writers.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { CAN_INJECT_FAULTS, controlHost, HOST_NAMES, SPARE_HOST } from "../support/hosts/test-hosts.ts";
 
 const SETTLED = { timeout: 60_000, interval: 1_000 };
 

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { HostsCluster, readProvisionedState } from "../support/hosts-cluster.ts";
-import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/test-hosts.ts";
+import { HostsCluster, readProvisionedState } from "../support/hosts/hosts-cluster.ts";
+import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/hosts/test-hosts.ts";
 
 const [FIRST = "", SECOND = "", THIRD = ""] = HOST_NAMES;
 const INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends";

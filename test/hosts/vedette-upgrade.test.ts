@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
 import { STATE_FORMAT_VERSION } from "../../src/state/state-format.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
-import { PreviousBuild } from "../support/previous-build.ts";
-import { restoreHosts, runScriptOnHost } from "../support/test-hosts.ts";
-import { expectUpgradeWithoutOutage, UPGRADE_YAML } from "../support/upgrade-trial.ts";
+import { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { PreviousBuild } from "../support/servers/previous-build.ts";
+import { restoreHosts, runScriptOnHost } from "../support/hosts/test-hosts.ts";
+import { expectUpgradeWithoutOutage, UPGRADE_YAML } from "../support/servers/upgrade-trial.ts";
 import { readHostsAccess } from "../workload/read-access.ts";
 
 it("takes over running hosts from the last release without an outage, although one host is late", async () => {

@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { runVedetteAsync, type CliResult } from "../support/cli.ts";
-import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes-cluster.ts";
+import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes/kubernetes-cluster.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
 
 /** Tests the read-only role, the console's Service, the exporter's isolation, and `status` without a supervisor. */

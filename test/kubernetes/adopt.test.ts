@@ -1,8 +1,13 @@
 import { expect, it } from "vitest";
 import { runVedetteWithEnv } from "../support/cli.ts";
-import { retryUntilResolved } from "../support/kubernetes-cluster.ts";
-import { createClientPods, PodWriter, POD_RESOURCES, POD_SECURITY_CONTEXT } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { retryUntilResolved } from "../support/kubernetes/kubernetes-cluster.ts";
+import {
+  createClientPods,
+  PodWriter,
+  POD_RESOURCES,
+  POD_SECURITY_CONTEXT,
+} from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /**
  * Tests the migration from Bitnami's chart that `docs/guides/migration.md` describes. Bitnami's images are

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { parseArchiveSpans } from "../faults/checker/archive-rule.ts";
-import { NODE_CONTROL_COMMAND, retryUntilResolved } from "../support/kubernetes-cluster.ts";
-import { createClientPods, measureWritesInNodeOutage } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { NODE_CONTROL_COMMAND, retryUntilResolved } from "../support/kubernetes/kubernetes-cluster.ts";
+import { createClientPods, measureWritesInNodeOutage } from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 const cluster = useKubernetesCluster(async (each) => {
   const redis = { config: { "auto-aof-rewrite-min-size": "16kb" } };

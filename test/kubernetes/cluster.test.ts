@@ -3,11 +3,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import type { Address } from "../../src/cluster/snapshot.ts";
 import { runVedetteSync, spawnVedette } from "../support/cli.ts";
-import { expectConsolePagesToWork } from "../support/console-tour.ts";
-import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster.ts";
+import { expectConsolePagesToWork } from "../support/pages/console-tour.ts";
+import { retryUntilResolved, execForOutput } from "../support/kubernetes/kubernetes-cluster.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
-import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { createClientPods, measureWritesDuring } from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 /**

@@ -2,11 +2,11 @@ import { appendFileSync, readdirSync, readFileSync, statSync, writeFileSync } fr
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { runVedetteSync } from "../support/cli.ts";
-import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster.ts";
-import { StandaloneServer } from "../support/standalone-server.ts";
-import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
-import { prepareEncryptedArchive, undoBadWrites } from "../support/undo-scenario.ts";
+import { retryUntilResolved, execForOutput } from "../support/kubernetes/kubernetes-cluster.ts";
+import { StandaloneServer } from "../support/servers/standalone-server.ts";
+import { createClientPods, measureWritesDuring } from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
+import { prepareEncryptedArchive, undoBadWrites } from "../support/undo/undo-scenario.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 /**

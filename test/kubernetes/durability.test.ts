@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
 import { runVedetteSync } from "../support/cli.ts";
-import { KubernetesCluster } from "../support/kubernetes-cluster.ts";
+import { KubernetesCluster } from "../support/kubernetes/kubernetes-cluster.ts";
 
 async function createNamespace(): Promise<KubernetesCluster> {
   const cluster = new KubernetesCluster();

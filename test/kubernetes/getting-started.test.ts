@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
 import { spawnVedette } from "../support/cli.ts";
-import { KubernetesCluster } from "../support/kubernetes-cluster.ts";
+import { KubernetesCluster } from "../support/kubernetes/kubernetes-cluster.ts";
 
 /** Tests the first commands of `docs/guides/kubernetes.md` in an empty namespace, without retries. */
 

@@ -2,9 +2,9 @@ import { randomBytes } from "node:crypto";
 import { expect, it } from "vitest";
 import { CONTAINER_TLS_FILES } from "../../src/config/container-view.ts";
 import { listPasswordSecretKeys } from "../../src/render/kubernetes/object-helpers.ts";
-import { CERT_MANAGER_DEFAULTS, issueCertificateChain } from "../support/certificate-chain.ts";
-import { execForOutput, retryUntilResolved } from "../support/kubernetes-cluster.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { CERT_MANAGER_DEFAULTS, issueCertificateChain } from "../support/tls/certificate-chain.ts";
+import { execForOutput, retryUntilResolved } from "../support/kubernetes/kubernetes-cluster.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /**
  * Tests a GitOps deployment (Argo CD, Flux): only the GitOps tool changes the objects, and other tools,

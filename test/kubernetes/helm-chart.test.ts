@@ -4,14 +4,14 @@ import { join, resolve } from "node:path";
 import { expect, it } from "vitest";
 import { formatPasswordHashRule } from "../../src/runtimes/shared/node-config/auth-config.ts";
 import { runVedetteSync, runVedetteWithEnv } from "../support/cli.ts";
-import { getTestChartValues, retryUntilResolved } from "../support/kubernetes-cluster.ts";
+import { getTestChartValues, retryUntilResolved } from "../support/kubernetes/kubernetes-cluster.ts";
 import {
   createClientPods,
   measureWritesDuring,
   POD_RESOURCES,
   POD_SECURITY_CONTEXT,
-} from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+} from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /**
  * Tests the Helm chart as the subchart `redis` of an application's release, with a user ID that no image

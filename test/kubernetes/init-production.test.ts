@@ -4,8 +4,8 @@ import { expect, it, onTestFinished } from "vitest";
 import { shellQuote } from "../../src/base/shell-quote.ts";
 import type { ProductionChecklistItem } from "../../src/features/diagnostics/doctor/production-checklist.ts";
 import { runVedetteAsync } from "../support/cli.ts";
-import { getVedetteImage, KubernetesCluster } from "../support/kubernetes-cluster.ts";
-import { openTerminal } from "../support/terminal-session.ts";
+import { getVedetteImage, KubernetesCluster } from "../support/kubernetes/kubernetes-cluster.ts";
+import { openTerminal } from "../support/attacks/terminal-session.ts";
 
 const { KUBECONFIG, TEST_KUBERNETES_SERVER_IMAGE } = process.env;
 

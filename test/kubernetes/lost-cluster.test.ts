@@ -1,6 +1,6 @@
 import { it, onTestFinished } from "vitest";
-import { KubernetesCluster } from "../support/kubernetes-cluster.ts";
-import { ARCHIVE_SETTINGS, prepareLostCluster, recoverAfterStart } from "../support/lost-cluster.ts";
+import { KubernetesCluster } from "../support/kubernetes/kubernetes-cluster.ts";
+import { ARCHIVE_SETTINGS, prepareLostCluster, recoverAfterStart } from "../support/recovery/lost-cluster.ts";
 
 /** See gitops.test.ts. */
 const BUCKET = URL.parse(process.env["TEST_KUBERNETES_BUCKET"] ?? "");

@@ -2,10 +2,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { runVedetteInProcess } from "../support/cli.ts";
-import { retryUntilResolved, KubernetesCluster } from "../support/kubernetes-cluster.ts";
+import { retryUntilResolved, KubernetesCluster } from "../support/kubernetes/kubernetes-cluster.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
-import { formatAddressList } from "../support/external-deployment.ts";
-import { TrackingWriter } from "../support/tracking-writer.ts";
+import { formatAddressList } from "../support/servers/external-deployment.ts";
+import { TrackingWriter } from "../support/load/tracking-writer.ts";
 
 /** Tests the migration from a local-process cluster to Kubernetes, as described in `docs/guides/migration.md`. */
 

@@ -4,9 +4,9 @@ import {
   controlKubernetesNode,
   retryUntilResolved,
   NODE_CONTROL_COMMAND,
-} from "../support/kubernetes-cluster.ts";
-import { createClientPods, PodWriter, measureWritesInNodeOutage } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+} from "../support/kubernetes/kubernetes-cluster.ts";
+import { createClientPods, PodWriter, measureWritesInNodeOutage } from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /**
  * Tests drains, power loss and network partitions of Kubernetes nodes. Runs only if `TEST_KUBERNETES_MACHINE`

@@ -1,7 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { NODE_CONTROL_COMMAND, retryUntilResolved } from "../support/kubernetes-cluster.ts";
-import { createClientPods, measureWritesDuring, measureWritesInNodeOutage } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { NODE_CONTROL_COMMAND, retryUntilResolved } from "../support/kubernetes/kubernetes-cluster.ts";
+import {
+  createClientPods,
+  measureWritesDuring,
+  measureWritesInNodeOutage,
+} from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /** With this rewrite size, the writer makes each node rewrite its AOF several times between two archive runs. */
 const VALUES = {

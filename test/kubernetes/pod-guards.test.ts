@@ -5,9 +5,9 @@ import {
   getTestChartValues,
   retryUntilResolved,
   type KubernetesCluster,
-} from "../support/kubernetes-cluster.ts";
-import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+} from "../support/kubernetes/kubernetes-cluster.ts";
+import { createClientPods, measureWritesDuring } from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /**
  * Tests the protections in the pods. The chart is applied as a GitOps tool would apply it, so the checks that

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { runVedetteSync } from "../support/cli.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /** Tests the changes that `vedette up` cannot apply with a rolling update. */
 

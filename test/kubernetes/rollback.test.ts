@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 const withServer = (tag: string) => ({ image: { repository: "redis", tag }, replica: { replicas: 1 } });
 

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { generateIdentity, identityToRecipient } from "../support/age-keys.ts";
-import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes-cluster.ts";
+import { generateIdentity, identityToRecipient } from "../support/recovery/age-keys.ts";
+import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes/kubernetes-cluster.ts";
 
 it("gives a replacement in another namespace the lost cluster's passwords and CA", async () => {
   const cluster = new KubernetesCluster();

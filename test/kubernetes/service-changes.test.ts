@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createClientPods, PodWriter } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { createClientPods, PodWriter } from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /** Tests changes that take a Service away from the master. Uses Valkey for additional coverage. */
 

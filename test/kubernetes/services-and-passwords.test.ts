@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { retryUntilResolved } from "../support/kubernetes-cluster.ts";
-import { createClientPods, PodWriter } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { retryUntilResolved } from "../support/kubernetes/kubernetes-cluster.ts";
+import { createClientPods, PodWriter } from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /** Tests the master Service, and changes to the password Secret by other tools. */
 

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { Finding } from "../../src/cluster/finding.ts";
 import { runVedetteAsync } from "../support/cli.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /** Tests that a pod's scripts and a production cluster's protections do not stop unnoticed. */
 

@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { expect, it, onTestFinished } from "vitest";
-import { createClientPods, PodWriter } from "../support/pod-writer.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { createClientPods, PodWriter } from "../support/kubernetes/pod-writer.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 const cluster = useKubernetesCluster(async () => {
   // Without propagation, the other replica stays attached to the old master for longer than `kubectl exec` takes.

@@ -1,10 +1,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import type { StatusJson } from "../../src/cluster/status-json.ts";
+import type { StatusJson } from "../../src/cluster/status/status-json.ts";
 import { CONTAINER_PID_FILE } from "../../src/render/node-start-env.ts";
-import { generateIdentity, identityToRecipient } from "../support/age-keys.ts";
-import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes-cluster.ts";
+import { generateIdentity, identityToRecipient } from "../support/recovery/age-keys.ts";
+import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes/kubernetes-cluster.ts";
 
 /** See gitops.test.ts. This machine must reach the bucket too. */
 const BUCKET = URL.parse(process.env["TEST_KUBERNETES_BUCKET"] ?? "");

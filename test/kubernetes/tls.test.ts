@@ -6,9 +6,9 @@ import {
   CERT_MANAGER_DEFAULTS,
   issueCertificateChain,
   type CertificateChain,
-} from "../support/certificate-chain.ts";
+} from "../support/tls/certificate-chain.ts";
 import { runVedetteAsync } from "../support/cli.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 
 /** Tests a cluster whose TLS Secret another tool provides. Its servers verify the certificates of their clients. */
 

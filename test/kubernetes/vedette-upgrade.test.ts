@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { STATE_FORMAT_VERSION } from "../../src/state/state-format.ts";
 import { listMissingSeconds, listWrongReceipts, parseArchiveSpans } from "../faults/checker/archive-rule.ts";
-import { CERT_MANAGER_DEFAULTS, issueCertificateChain } from "../support/certificate-chain.ts";
+import { CERT_MANAGER_DEFAULTS, issueCertificateChain } from "../support/tls/certificate-chain.ts";
 import {
   execForOutput,
   getTestChartValues,
@@ -12,9 +12,9 @@ import {
   retryUntilResolved,
   splitImage,
   type KubernetesCluster,
-} from "../support/kubernetes-cluster.ts";
-import { PodWorkload } from "../support/pod-workload.ts";
-import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+} from "../support/kubernetes/kubernetes-cluster.ts";
+import { PodWorkload } from "../support/kubernetes/pod-workload.ts";
+import { useKubernetesCluster } from "../support/kubernetes/shared-kubernetes-cluster.ts";
 import { getReceipt } from "../workload/actions.ts";
 import { isAcknowledged, listWrongKeys, type Write } from "../workload/data-model.ts";
 

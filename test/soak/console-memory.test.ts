@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
-import { openBrowser } from "../support/browser.ts";
+import { openBrowser } from "../support/pages/browser.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { runDoubleCrashSoak } from "../support/double-crash-soak.ts";
+import { runDoubleCrashSoak } from "../support/faults/double-crash-soak.ts";
 
 const ROUNDS = 30;
 

@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
 import { DRILL_SCENARIOS } from "../../src/features/drills/drill-scenarios.ts";
-import { interruptDrillAtFault, expectDrillCleanedUp } from "../support/drill-helpers.ts";
+import { interruptDrillAtFault, expectDrillCleanedUp } from "../support/fixtures/drill-helpers.ts";
 import {
   LiveCluster,
   MEDIUM_DOWN_AFTER_YAML,
   SHORT_DOWN_AFTER_YAML,
   THREE_REPLICAS_YAML,
 } from "../support/live-cluster.ts";
-import { restartMasterDuringFailover } from "../support/restart-during-failover.ts";
+import { restartMasterDuringFailover } from "../support/faults/restart-during-failover.ts";
 
 // Long versions of live tests that `make test-all` runs for only a few rounds.
 

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
 import { LOW_MAXCLIENTS_YAML, LiveCluster, THREE_REPLICAS_YAML } from "../support/live-cluster.ts";
-import { WriteProber } from "../support/write-prober.ts";
-import { killMasterWithFullSentinels } from "../support/full-sentinels.ts";
-import { TrackingWriter } from "../support/tracking-writer.ts";
+import { WriteProber } from "../support/load/write-prober.ts";
+import { killMasterWithFullSentinels } from "../support/faults/full-sentinels.ts";
+import { TrackingWriter } from "../support/load/tracking-writer.ts";
 
 /**
  * Maximum number of attempts. About two in five failovers have two leaders, depending on which Sentinel first

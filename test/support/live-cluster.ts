@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { pollUntil } from "../../src/base/clock.ts";
-import { listConvergenceIssues } from "../../src/cluster/convergence.ts";
+import { listConvergenceIssues } from "../../src/cluster/availability/convergence.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { createContext, requireNode, withNodeConnection, type Context } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
@@ -21,8 +21,8 @@ import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { formatLogTail } from "../../src/runtimes/local/process-launcher.ts";
 import { holdsFilesOf } from "../../src/data/copies/stored-copies.ts";
-import { withoutDefaultBackups } from "./backup-yaml.ts";
-import { copyClusterLogs } from "./kept-logs.ts";
+import { withoutDefaultBackups } from "./recovery/backup-yaml.ts";
+import { copyClusterLogs } from "./runner/kept-logs.ts";
 
 /** The security settings for live tests, from `TEST_SECURITY`, such as `{ auth: acl, tls: on }`. */
 const SECURITY_YAML = `security: ${process.env["TEST_SECURITY"] || "off"}\n`;

@@ -1,6 +1,6 @@
 import type { Context } from "../../src/engine/context.ts";
-import type { HostsCluster } from "../support/hosts-cluster.ts";
-import { runScriptOnHost } from "../support/test-hosts.ts";
+import type { HostsCluster } from "../support/hosts/hosts-cluster.ts";
+import { runScriptOnHost } from "../support/hosts/test-hosts.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 
 /** Returns the access to a local cluster that has ACL users. The credentials do not follow a rotation. */

@@ -1,6 +1,6 @@
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
 import { sentinelConnector } from "./sentinel-connector.ts";
 import type { SentinelSettings } from "./connector-settings.ts";
 import { waitFor } from "../../../test/support/wait-timeout.ts";

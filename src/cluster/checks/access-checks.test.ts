@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import type { PasswordSecretChanges } from "../maintenance-status.ts";
+import type { PasswordSecretChanges } from "../status/maintenance-status.ts";
 import type { QueryFailure } from "../snapshot.ts";
 
 /** Returns the findings if the first `count` of the seven servers run, but their queries fail. */

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { createActivityReport } from "../../../test/support/activity-fixtures.ts";
-import { buildDefaultCluster, FIXTURE_NOW } from "../../../test/support/cluster-builder.ts";
+import { createActivityReport } from "../../../test/support/fixtures/activity-fixtures.ts";
+import { buildDefaultCluster, FIXTURE_NOW } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import type { ActivityCondition, ActivityReport } from "../node-activity-report.ts";
+import type { ActivityCondition, ActivityReport } from "../resources/node-activity-report.ts";
 
 function evaluate(
   conditions: ActivityCondition[],

@@ -10,7 +10,7 @@ import {
   listLoadItems,
   LOAD_CAUSES,
   type LoadItem,
-} from "../load-causes.ts";
+} from "../resources/load-causes.ts";
 import {
   describeClientGroup,
   formatLatency,
@@ -18,7 +18,7 @@ import {
   getCurrentActivity,
   type ClientGroup,
   type CommandUsage,
-} from "../node-activity-report.ts";
+} from "../resources/node-activity-report.ts";
 
 const MAX_NAMED_ITEMS = 3;
 /** A command or cause is named from the first fraction of the culprit's time. A cause gets a cure from the second. */

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { ALERT_DEFAULTS } from "../../config/settings/alert-defaults.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 import { buildHealthChecks } from "../../features/diagnostics/status/health-checks.ts";

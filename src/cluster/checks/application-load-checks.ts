@@ -1,12 +1,17 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../base/remedy.ts";
 import { formatBytes } from "../../base/units.ts";
 import { type Topology, findNode, getDirectiveValue, type NodeId } from "../../config/topology.ts";
-import { hasNoFreeSlot, isNearMaxClients, isQuorumUnknown, listLargestGroups } from "../client-limits.ts";
+import {
+  hasNoFreeSlot,
+  isNearMaxClients,
+  isQuorumUnknown,
+  listLargestGroups,
+} from "../resources/client-limits.ts";
 import { formatList, getActiveOperation, type SnapshotWithTopology } from "../cluster-view.ts";
-import { areSentinelsStalled } from "../failover-readiness.ts";
+import { areSentinelsStalled } from "../failover/failover-readiness.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import type { OverloadEvent } from "../maintenance-status.ts";
-import { describeClientGroup, type ClientGroup } from "../node-activity-report.ts";
+import type { OverloadEvent } from "../status/maintenance-status.ts";
+import { describeClientGroup, type ClientGroup } from "../resources/node-activity-report.ts";
 import type { RedisStatus } from "../snapshot.ts";
 import { getFindClientHint } from "./activity-checks.ts";
 

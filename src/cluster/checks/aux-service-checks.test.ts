@@ -3,12 +3,12 @@ import {
   createAuxServiceStatus as seen,
   FIXTURE_NOW,
   buildDefaultCluster,
-} from "../../../test/support/cluster-builder.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 import { buildHealthChecks } from "../../features/diagnostics/status/health-checks.ts";
 import type { AuxServiceStatus } from "../snapshot.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import type { AlertDeliveryFailures } from "../maintenance-status.ts";
+import type { AlertDeliveryFailures } from "../status/maintenance-status.ts";
 
 const createStopped = (overrides: Partial<AuxServiceStatus> = {}) =>
   seen({ state: "stopped", pid: null, ...overrides });

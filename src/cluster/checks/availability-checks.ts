@@ -13,9 +13,9 @@ import type {
 } from "../snapshot.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { getPasswordMismatchHint } from "./access-checks.ts";
-import { formatProgressPercent } from "../node-progress.ts";
-import { isAtMaxClients } from "../failure-cause.ts";
-import { canBeRunning, getNodeSupervisor } from "../host-status.ts";
+import { formatProgressPercent } from "../status/node-progress.ts";
+import { isAtMaxClients } from "../advice/failure-cause.ts";
+import { canBeRunning, getNodeSupervisor } from "../status/host-status.ts";
 import {
   formatReasonSuffix,
   getHostRecoveryHint,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 import type { Snapshot } from "../snapshot.ts";
 

@@ -1,6 +1,6 @@
 import type { BackupSettings } from "../../config/settings/backup-settings.ts";
 import { getBackupStoreLocation, type Topology } from "../../config/topology.ts";
-import { shouldSaveCredentials } from "../backup-location.ts";
+import { shouldSaveCredentials } from "../recovery/backup-location.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { advise, APPLY_CONFIG, setting, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { ChainCertificate } from "../../certificates/certificate-expiry.ts";
 import type { Topology } from "../../config/topology.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";

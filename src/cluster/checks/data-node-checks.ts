@@ -11,9 +11,9 @@ import {
 import { formatReasonSuffix, getLinkDownHint, getDiskWriteHint } from "./remediation-hints.ts";
 import { checkMemory } from "./memory-checks.ts";
 import { checkNodeAvailability } from "./availability-checks.ts";
-import { describePromotionEviction, PROMOTION_EVICTION_HINT } from "../eviction.ts";
-import { getWrongMasterAdvice } from "../preconditions.ts";
-import { checkNotDiverged, describeRejectedCommands } from "../divergence.ts";
+import { describePromotionEviction, PROMOTION_EVICTION_HINT } from "../resources/eviction.ts";
+import { getWrongMasterAdvice } from "../preconditions/preconditions.ts";
+import { checkNotDiverged, describeRejectedCommands } from "../failover/divergence.ts";
 
 /** The replication lag above which a replica is reported, because promoting it would lose too much data. */
 const LAG_LIMIT = { bytes: 10e6, seconds: 10 };

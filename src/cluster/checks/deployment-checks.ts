@@ -1,9 +1,9 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, START_PROCESSES, vedette } from "../../base/remedy.ts";
-import { formatRelease } from "../version-compatibility.ts";
+import { formatRelease } from "../versions/version-compatibility.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { getSentinelMajority, isPersistenceDisabled } from "../../config/topology.ts";
-import { describeFailoverPause } from "../failover-pause.ts";
+import { describeFailoverPause } from "../failover/failover-pause.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import type { SupervisorStatus } from "../snapshot.ts";
 import { getEvictionPolicy } from "./memory-checks.ts";

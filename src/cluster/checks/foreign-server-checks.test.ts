@@ -3,11 +3,11 @@ import {
   createUnreachableStatus,
   buildDefaultCluster,
   createClusterBuilder,
-} from "../../../test/support/cluster-builder.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import { findStaleSentinelEntries } from "../../features/failover/plan-sentinel-reset.ts";
-import { checkPreconditions } from "../check-preconditions.ts";
+import { checkPreconditions } from "../preconditions/check-preconditions.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
+import { canSentinelsReplaceMaster } from "../failover/failover-readiness.ts";
 import type { RedisStatus } from "../snapshot.ts";
 import type { Durability } from "../../config/settings/durability.ts";
 

@@ -13,7 +13,7 @@ import {
   listNodesWithAddressTaken,
   describeForeignListeners,
   canHaveLeakedPasswords,
-} from "../foreign-listeners.ts";
+} from "../advice/foreign-listeners.ts";
 import type { Address, RedisStatus, SentinelStatus } from "../snapshot.ts";
 import {
   findRedisNodeConfig,
@@ -23,9 +23,13 @@ import {
   type SnapshotWithTopology,
 } from "../cluster-view.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
-import { listForeignSentinels, listRedisCliReplicaHosts, listForeignReplicas } from "../sentinel-entries.ts";
+import {
+  listForeignSentinels,
+  listRedisCliReplicaHosts,
+  listForeignReplicas,
+} from "../failover/sentinel-entries.ts";
 import type { Topology } from "../../config/topology.ts";
-import { isExternalMaster } from "../external-master.ts";
+import { isExternalMaster } from "../status/external-master.ts";
 
 /**
  * Reports foreign processes that listen on node addresses. The affected node is down, or will fail at its

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { buildHostsSnapshot } from "../../../test/support/hosts-snapshot.ts";
-import { evaluateDiscovery, evaluateFailover, planWriteProbe } from "../availability.ts";
+import { buildHostsSnapshot } from "../../../test/support/fixtures/hosts-snapshot.ts";
+import { evaluateDiscovery, evaluateFailover, planWriteProbe } from "../availability/availability.ts";
 import { createSnapshotWithTopology } from "../cluster-view.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import { checkSentinelsResponsive } from "../preconditions.ts";
-import { toHostsJson } from "../status-json.ts";
+import { checkSentinelsResponsive } from "../preconditions/preconditions.ts";
+import { toHostsJson } from "../status/status-json.ts";
 import { markObserverStarved } from "./starvation-checks.ts";
 
 function listProblems(...faults: Parameters<typeof buildHostsSnapshot>) {

@@ -1,8 +1,13 @@
 import { advise, vedette } from "../../base/remedy.ts";
-import { describeIsolation } from "../availability.ts";
+import { describeIsolation } from "../availability/availability.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { formatHostNames, hasReplied, listUnreachableHosts, type UnreachableHost } from "../host-status.ts";
+import {
+  formatHostNames,
+  hasReplied,
+  listUnreachableHosts,
+  type UnreachableHost,
+} from "../status/host-status.ts";
 import { getUnreachableHostHint } from "./remediation-hints.ts";
 
 /**

@@ -1,5 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder, createUnreachableStatus } from "../../../test/support/cluster-builder.ts";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 
 type Builder = ReturnType<typeof createClusterBuilder>;

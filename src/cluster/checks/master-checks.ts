@@ -3,18 +3,18 @@ import { advise, START_PROCESSES, vedette, type Advice } from "../../base/remedy
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
-import { describeNodeData, needsDataChoice, suggestNewestNode } from "../data-choice.ts";
+import { describeNodeData, needsDataChoice, suggestNewestNode } from "../failover/data-choice.ts";
 import {
   checkAdoptedMasterUp,
   checkInterruptedAdoption,
   isAdoptedMasterDown,
   isExternalMaster,
-} from "../external-master.ts";
-import { isFlaggedUnreachable } from "../sentinel-entries.ts";
-import { describeFailoverPause } from "../failover-pause.ts";
-import { isAtMaxClients } from "../failure-cause.ts";
-import { selectFailoverCandidate } from "../failover-candidates.ts";
-import { listConnectedReplicas } from "../preconditions.ts";
+} from "../status/external-master.ts";
+import { isFlaggedUnreachable } from "../failover/sentinel-entries.ts";
+import { describeFailoverPause } from "../failover/failover-pause.ts";
+import { isAtMaxClients } from "../advice/failure-cause.ts";
+import { selectFailoverCandidate } from "../failover/failover-candidates.ts";
+import { listConnectedReplicas } from "../preconditions/preconditions.ts";
 import {
   isWritableMaster,
   findRedisNodeConfig,
@@ -22,7 +22,7 @@ import {
   formatNodeOrAddress,
   type SnapshotWithTopology,
 } from "../cluster-view.ts";
-import { findFailoverBlocker } from "../failover-readiness.ts";
+import { findFailoverBlocker } from "../failover/failover-readiness.ts";
 import {
   getHostRecoveryHint,
   getNodeExitHint,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { createActivityReport, createClientGroup } from "../../../test/support/activity-fixtures.ts";
-import { buildDefaultCluster, FIXTURE_NOW } from "../../../test/support/cluster-builder.ts";
+import { createActivityReport, createClientGroup } from "../../../test/support/fixtures/activity-fixtures.ts";
+import { buildDefaultCluster, FIXTURE_NOW } from "../../../test/support/fixtures/cluster-builder.ts";
 import {
   createCensus,
   createKeyGroup,
@@ -8,10 +8,10 @@ import {
   NO_OVERHEAD,
   withCacheProfile,
   withMemoryUsage,
-} from "../../../test/support/memory-fixtures.ts";
+} from "../../../test/support/fixtures/memory-fixtures.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import type { KeyCensusSummary } from "../key-census.ts";
-import { getMasterMemory, splitMemory } from "../memory-usage.ts";
+import type { KeyCensusSummary } from "../key-groups/key-census.ts";
+import { getMasterMemory, splitMemory } from "../resources/memory-usage.ts";
 import type { Snapshot } from "../snapshot.ts";
 
 const { topology, snapshot: healthy } = buildDefaultCluster();

@@ -2,13 +2,18 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { formatBytes } from "../../base/units.ts";
 import { getDirectiveValue, isCacheByDesign } from "../../config/topology.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
-import { countKeys } from "../data-choice.ts";
+import { countKeys } from "../failover/data-choice.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { describeMemoryCause, findMemoryCulprits, formatCount, formatRoughly } from "../memory-culprits.ts";
-import { getMemoryCure, getTrackingCure } from "../memory-cure.ts";
-import { findHoldingClient } from "../memory-holders.ts";
-import { forecastMsUntilFull, getNodeMemory, NEARLY_FULL_FRACTION } from "../memory-usage.ts";
-import { toClientLabel } from "../node-activity-report.ts";
+import {
+  describeMemoryCause,
+  findMemoryCulprits,
+  formatCount,
+  formatRoughly,
+} from "../resources/memory-culprits.ts";
+import { getMemoryCure, getTrackingCure } from "../resources/memory-cure.ts";
+import { findHoldingClient } from "../resources/memory-holders.ts";
+import { forecastMsUntilFull, getNodeMemory, NEARLY_FULL_FRACTION } from "../resources/memory-usage.ts";
+import { toClientLabel } from "../resources/node-activity-report.ts";
 import type { RedisStatus } from "../snapshot.ts";
 
 /** Reports a node whose memory is nearly full or will be full soon, with the cause. */

@@ -1,7 +1,7 @@
 import { vedette } from "../../base/remedy.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import type { NodeScript, ScriptProblems } from "../node-scripts.ts";
+import type { NodeScript, ScriptProblems } from "../status/node-scripts.ts";
 import type { Snapshot } from "../snapshot.ts";
 
 const STOPPED_SCRIPT_EFFECTS: Record<NodeScript, string> = {

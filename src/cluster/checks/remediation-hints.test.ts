@@ -1,7 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder, createUnreachableStatus } from "../../../test/support/cluster-builder.ts";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import { parseExitError } from "../failure-cause.ts";
+import { parseExitError } from "../advice/failure-cause.ts";
 
 /**
  * Returns the suggested actions for a node that keeps exiting with this log error: first as a replica of a

@@ -1,8 +1,8 @@
 import { advise } from "../../base/remedy.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { lacksPrivateKey } from "../identity-advice.ts";
-import { adviseRestoreTest, getLastRestoreTest, hasPassedRecently } from "../restore-test.ts";
+import { lacksPrivateKey } from "../advice/identity-advice.ts";
+import { adviseRestoreTest, getLastRestoreTest, hasPassedRecently } from "../recovery/restore-test.ts";
 
 /** Reports a restore test that has failed, and a scheduled one that did not finish or that only the operator can run. */
 export function checkRestoreTest({ topology, snapshot }: SnapshotWithTopology): Finding | null {

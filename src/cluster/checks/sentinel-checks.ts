@@ -2,8 +2,8 @@ import prettyMs from "pretty-ms";
 import { advise, START_PROCESSES, vedette, type Advice } from "../../base/remedy.ts";
 import type { SentinelPeriods } from "../../config/settings/failover-profiles.ts";
 import { isHiddenNode, type Topology } from "../../config/topology.ts";
-import { findServingMaster, isInconclusive } from "../availability.ts";
-import { isQuorumUnknown, listRejectingSentinels } from "../client-limits.ts";
+import { findServingMaster, isInconclusive } from "../availability/availability.ts";
+import { isQuorumUnknown, listRejectingSentinels } from "../resources/client-limits.ts";
 import {
   isConnectedReplica,
   formatList,
@@ -12,11 +12,11 @@ import {
   isWritableMaster,
   type SnapshotWithTopology,
 } from "../cluster-view.ts";
-import { isPeerLinkDown, isSentinelJustStarted } from "../convergence.ts";
-import { isExternalMaster } from "../external-master.ts";
+import { isPeerLinkDown, isSentinelJustStarted } from "../availability/convergence.ts";
+import { isExternalMaster } from "../status/external-master.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { listStaleSentinelEntries } from "../sentinel-entries.ts";
-import { getDesiredSentinelTiming, planSentinelTimingChanges } from "../sentinel-timing.ts";
+import { listStaleSentinelEntries } from "../failover/sentinel-entries.ts";
+import { getDesiredSentinelTiming, planSentinelTimingChanges } from "../failover/sentinel-timing.ts";
 import type { SentinelStatus } from "../snapshot.ts";
 import { createSentinelDownFinding } from "./availability-checks.ts";
 import { getQuorumHint } from "./remediation-hints.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { evaluateDiscovery } from "../availability.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { evaluateDiscovery } from "../availability/availability.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 import { findChangedServices } from "./service-address-checks.ts";
 

@@ -4,7 +4,7 @@ import { getKubernetesObjectName } from "../../config/settings/kubernetes-settin
 import type { NodeId } from "../../config/topology.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import type { ChangedService } from "../maintenance-status.ts";
+import type { ChangedService } from "../status/maintenance-status.ts";
 
 /**
  * Compares the nodes' Kubernetes Services with the addresses that the pods use.

@@ -4,10 +4,10 @@ import {
   createUnreachableStatus,
   FIXTURE_NOW,
   PARKED_STATUS,
-} from "../../../test/support/cluster-builder.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 import type { RedisStatus } from "../snapshot.ts";
-import type { StandbyProgress } from "../standby-status.ts";
+import type { StandbyProgress } from "../standby/standby-status.ts";
 
 const evaluate = ({ topology, snapshot }: ReturnType<typeof buildStandbyCluster>) =>
   evaluateFindings(topology, snapshot);

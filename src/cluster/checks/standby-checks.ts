@@ -13,7 +13,7 @@ import { formatUtcTime } from "../../base/units.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus } from "../snapshot.ts";
-import { describeMemoryShortage, MEMORY_SHORTAGE_ADVICE } from "../standby-memory.ts";
+import { describeMemoryShortage, MEMORY_SHORTAGE_ADVICE } from "../standby/standby-memory.ts";
 import {
   getSilenceLimitMs,
   isReportCurrent,
@@ -21,8 +21,8 @@ import {
   type StandbyProblemKind,
   type StandbyProgress,
   type StandbyStatus,
-} from "../standby-status.ts";
-import { isParked } from "../standby-summary.ts";
+} from "../standby/standby-status.ts";
+import { isParked } from "../standby/standby-summary.ts";
 import { checkDataNodes } from "./data-node-checks.ts";
 
 /** What ends each problem. The standby then continues by itself. */

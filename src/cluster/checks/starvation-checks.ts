@@ -1,8 +1,8 @@
 import { advise } from "../../base/remedy.ts";
-import { OVERLOADED_REASON } from "../availability.ts";
+import { OVERLOADED_REASON } from "../availability/availability.ts";
 import type { FindingCode } from "../finding-codes/finding-table.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { listUnreachableHosts } from "../host-status.ts";
+import { listUnreachableHosts } from "../status/host-status.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../snapshot.ts";
 
 type ServerStatus = RedisStatus | SentinelStatus;

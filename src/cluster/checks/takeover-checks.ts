@@ -2,7 +2,12 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { adviseOnReplacement, describeTakeover, getReplacement, isSuperseded } from "../takeover-status.ts";
+import {
+  adviseOnReplacement,
+  describeTakeover,
+  getReplacement,
+  isSuperseded,
+} from "../recovery/takeover-status.ts";
 
 /** Reports that another cluster has taken over this one's data, and the takeover records that cannot be used. */
 export function checkTakeovers({ topology, snapshot }: SnapshotWithTopology): Finding[] {

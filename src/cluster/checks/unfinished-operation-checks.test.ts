@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { checkPreconditions } from "../check-preconditions.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { checkPreconditions } from "../preconditions/check-preconditions.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 import type { Snapshot } from "../snapshot.ts";
 

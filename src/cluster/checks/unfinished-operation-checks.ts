@@ -1,7 +1,7 @@
 import { advise, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
-import type { DamagedRecord } from "../maintenance-status.ts";
+import type { DamagedRecord } from "../status/maintenance-status.ts";
 
 /** The commands that these checks advise would refuse a damaged record, which has a finding of its own. */
 const isDamaged = (name: string, damaged: readonly DamagedRecord[] = []): boolean =>

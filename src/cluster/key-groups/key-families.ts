@@ -1,5 +1,5 @@
 import { listWiderPatterns } from "../../base/untrusted-names.ts";
-import type { KeyGroup } from "../key-census.ts";
+import type { KeyGroup } from "./key-census.ts";
 import { addTotals } from "./key-grouper.ts";
 
 /** A family counts only if it has this many times the bytes of its largest member. Otherwise, that member says more. */

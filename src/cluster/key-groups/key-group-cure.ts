@@ -1,7 +1,7 @@
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { matchesPattern } from "../../base/untrusted-names.ts";
-import type { JobSample, KeyGroup } from "../key-census.ts";
-import { hasDominantKey } from "../memory-culprits.ts";
+import type { JobSample, KeyGroup } from "./key-census.ts";
+import { hasDominantKey } from "../resources/memory-culprits.ts";
 
 /** More workers would only turn waiting jobs into finished ones, which take as much memory. */
 const FINISHED_JOB_CURES: Record<JobSample["framework"], string> = {

@@ -1,5 +1,5 @@
 import { joinLabels, matchesPattern, splitNamePattern, toWildcardLabel } from "../../base/untrusted-names.ts";
-import type { KeyGroup } from "../key-census.ts";
+import type { KeyGroup } from "./key-census.ts";
 
 /** A key to group. `name` is decoded as UTF-8. */
 export interface MeasuredKey extends Pick<

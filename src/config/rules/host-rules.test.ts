@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { listTopologyProblems, parseTestTopology } from "../../../test/support/topology-text.ts";
+import { listTopologyProblems, parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { renderHostsConfigTemplate } from "../config-template.ts";
 import { getBackupDir } from "../topology.ts";
 

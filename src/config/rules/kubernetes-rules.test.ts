@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { listTopologyProblems } from "../../../test/support/topology-text.ts";
+import { listTopologyProblems } from "../../../test/support/fixtures/topology-text.ts";
 
 it.each([
   ["redis: { nodes: { redis-1: { port: 7000 } } }", "redis.nodes.redis-1.port"],

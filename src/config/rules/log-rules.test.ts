@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { listTopologyProblems, parseTestTopology } from "../../../test/support/topology-text.ts";
+import { listTopologyProblems, parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { renderSystemdUnit } from "../../features/lifecycle/systemd-unit.ts";
 import { renderSandboxConfig } from "../sandbox-config.ts";
 import { getLogFileMode } from "../settings/log-settings.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { listTopologyProblems } from "../../../test/support/topology-text.ts";
+import { listTopologyProblems } from "../../../test/support/fixtures/topology-text.ts";
 
 const STANDBY = "standby: { of: shop }\n";
 const ARCHIVE = "backup: { pointInTime: true }\n";

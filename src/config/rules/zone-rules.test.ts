@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { listCriticalFailureDomains } from "./zone-rules.ts";
 
 /** Parses hosts such as `x`, `y witness` and `-`, which has no zone. They are named h0, h1 and so on. */

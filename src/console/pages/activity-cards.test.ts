@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createActivityReport } from "../../../test/support/activity-fixtures.ts";
+import { createActivityReport } from "../../../test/support/fixtures/activity-fixtures.ts";
 import { renderActivityCards } from "./activity-cards.ts";
 
 it("renders one card for the main thread and one for the connections", async () => {

@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import type { ActivityReport } from "../../cluster/node-activity-report.ts";
+import type { ActivityReport } from "../../cluster/resources/node-activity-report.ts";
 import { buildActivitySections } from "../../features/resource-usage/activity/activity-tables.ts";
 import { createNumberCell, renderHeaderRow, renderTableRow, type Html } from "../../html/html.ts";
 import { renderCard, renderDataTable } from "./components.ts";

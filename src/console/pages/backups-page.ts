@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import { adaptRemedy } from "../../cluster/adapt-remedy.ts";
+import { adaptRemedy } from "../../cluster/advice/adapt-remedy.ts";
 import { renderRemedy } from "../remedy-html.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -10,7 +10,7 @@ import type { BackupList } from "../../data/catalog/backup-coverage.ts";
 import type { SafetyCopyCatalog } from "../../data/copies/copy-catalog.ts";
 import { formatCopyState } from "../../features/safety-copies/render-copies.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
-import { adviseRestoreTest, getLastRestoreTest } from "../../cluster/restore-test.ts";
+import { adviseRestoreTest, getLastRestoreTest } from "../../cluster/recovery/restore-test.ts";
 import { createNumberCell, renderHeaderRow, renderTableRow, renderTile, type Html } from "../../html/html.ts";
 import type { LoadResult } from "../background-cache.ts";
 import { getLoadedValue } from "../background-data.ts";

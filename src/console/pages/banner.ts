@@ -1,11 +1,14 @@
 import { html } from "hono/html";
-import { areEndpointsAvailable, listEndpointProblems } from "../../cluster/endpoint-availability.ts";
+import {
+  areEndpointsAvailable,
+  listEndpointProblems,
+} from "../../cluster/availability/endpoint-availability.ts";
 import { renderInlineCode } from "../remedy-html.ts";
 import { formatDateAndMinute } from "../../base/time-format.ts";
 import { pluralize } from "../../base/units.ts";
-import { formatWriteAvailability, type AvailabilityAnswer } from "../../cluster/availability.ts";
+import { formatWriteAvailability, type AvailabilityAnswer } from "../../cluster/availability/availability.ts";
 import { isDataLoss, listOpenIncidents, summarizeIncidents } from "../../cluster/incident.ts";
-import { summarizeStandby } from "../../cluster/standby-summary.ts";
+import { summarizeStandby } from "../../cluster/standby/standby-summary.ts";
 import type { Html } from "../../html/html.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 import { groupFindings } from "./findings.ts";

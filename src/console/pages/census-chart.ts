@@ -1,4 +1,4 @@
-import { getGroupId } from "../../cluster/key-census.ts";
+import { getGroupId } from "../../cluster/key-groups/key-census.ts";
 import type { TopReport } from "../../features/resource-usage/top-report.ts";
 import type { ChartData } from "../browser/chart-data.ts";
 

@@ -3,7 +3,7 @@ import { html, raw } from "hono/html";
 import prettyMs from "pretty-ms";
 import { renderInlineCode } from "../remedy-html.ts";
 import { DAY_MS, HOUR_MS } from "../../base/units.ts";
-import { listUnreachableHosts } from "../../cluster/host-status.ts";
+import { listUnreachableHosts } from "../../cluster/status/host-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { findNode, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { Html } from "../../html/html.ts";

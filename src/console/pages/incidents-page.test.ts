@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { fetchPage, INCIDENTS } from "../../../test/support/console-fixtures.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { fetchPage, INCIDENTS } from "../../../test/support/fixtures/console-fixtures.ts";
 import type { Incident } from "../../cluster/incident.ts";
 
 const { acknowledged, possible, deletion, damage } = INCIDENTS;

@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import { listUnreachableHosts } from "../../cluster/host-status.ts";
+import { listUnreachableHosts } from "../../cluster/status/host-status.ts";
 import {
   describeIncidentLoss,
   isDataLoss,

@@ -1,7 +1,7 @@
 import { html } from "hono/html";
 import { formatBytes } from "../../base/units.ts";
 import { shortenName } from "../../base/untrusted-names.ts";
-import { formatCount } from "../../cluster/memory-culprits.ts";
+import { formatCount } from "../../cluster/resources/memory-culprits.ts";
 import {
   describeCensus,
   describeMemoryUsage,

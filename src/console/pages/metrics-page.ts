@@ -1,12 +1,12 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
-import { adaptRemedy } from "../../cluster/adapt-remedy.ts";
+import { adaptRemedy } from "../../cluster/advice/adapt-remedy.ts";
 import { renderRemedy, renderInlineCode } from "../remedy-html.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../base/remedy.ts";
 import { formatDateAndSecond, formatLocalOffset } from "../../base/time-format.ts";
 import { HOUR_MS } from "../../base/units.ts";
 import { getLocalUtcOffset } from "../../terminal/time-options.ts";
-import { forecastMsUntilFull, getMasterMemory, isNearlyFull } from "../../cluster/memory-usage.ts";
+import { forecastMsUntilFull, getMasterMemory, isNearlyFull } from "../../cluster/resources/memory-usage.ts";
 import type { Topology } from "../../config/topology.ts";
 import { renderRoleChart } from "../../features/history/role-chart.ts";
 import { type GraphSeries, type MetricGraph } from "../../features/monitoring/metric-graphs.ts";

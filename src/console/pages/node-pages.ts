@@ -27,7 +27,7 @@ import {
   type PageInput,
 } from "./components.ts";
 import { renderProblemsCard } from "./findings.ts";
-import { canBeRunning } from "../../cluster/host-status.ts";
+import { canBeRunning } from "../../cluster/status/host-status.ts";
 import { formatPreciseTimestamp } from "../../terminal/text-format.ts";
 
 type NodeStatus = RedisStatus | SentinelStatus;

@@ -4,12 +4,17 @@ import {
   createClusterBuilder,
   FIXTURE_NOW,
   buildDefaultCluster,
-} from "../../../test/support/cluster-builder.ts";
-import { fetchPage, FAILOVER, LOADED_DATA, WRITES_FAILING } from "../../../test/support/console-fixtures.ts";
-import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
+import {
+  fetchPage,
+  FAILOVER,
+  LOADED_DATA,
+  WRITES_FAILING,
+} from "../../../test/support/fixtures/console-fixtures.ts";
+import { describeFailoverForecast } from "../../cluster/failover/failover-candidates.ts";
 import { FINDING_CODES } from "../../cluster/finding-codes/finding-table.ts";
 import { renderMonthlyAvailabilityReport } from "../../features/history/monthly-report-page.ts";
-import { createPeriodEvent } from "../../../test/support/availability-history.ts";
+import { createPeriodEvent } from "../../../test/support/fixtures/availability-history.ts";
 import {
   buildMonthlyAvailabilityReport,
   formatMonth,

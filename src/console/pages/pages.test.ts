@@ -4,7 +4,7 @@ import {
   createClusterBuilder,
   buildDefaultCluster,
   FIXTURE_NOW,
-} from "../../../test/support/cluster-builder.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import {
   buildGraphs,
   CONSOLE_PAGE_PATHS,
@@ -13,8 +13,8 @@ import {
   LOADED_DATA,
   WRITES_FAILING,
   WRITES_OK,
-} from "../../../test/support/console-fixtures.ts";
-import { createScheduleFixture } from "../../../test/support/switchover-schedule.ts";
+} from "../../../test/support/fixtures/console-fixtures.ts";
+import { createScheduleFixture } from "../../../test/support/fixtures/switchover-schedule.ts";
 import { VERSION } from "../../base/version.ts";
 import { formatDateAndMinute } from "../../base/time-format.ts";
 import { type Finding } from "../../cluster/finding.ts";

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { createManifestFixture } from "../../../test/support/backup-manifest.ts";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { createManifestFixture } from "../../../test/support/recovery/backup-manifest.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { BackupOrigin } from "../../state/backup-origin.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
@@ -29,8 +29,8 @@ import {
   type BackupOwnerIdentity,
 } from "./backup-ownership.ts";
 import { claimBackupFile } from "./unfinished-backups.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
 
 const options = { cluster: "mymaster", signal: new AbortController().signal };
 const createOrigin = (id: string): BackupOrigin => ({

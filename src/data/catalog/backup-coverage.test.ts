@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { parseBackupList, findNewestLocalBackup } from "./backup-coverage.ts";
-import { createManifestFixture } from "../../../test/support/backup-manifest.ts";
+import { createManifestFixture } from "../../../test/support/recovery/backup-manifest.ts";
 
 const HOUR_MS = 3_600_000;
 const formatHoursAgo = (hours: number) => new Date(FIXTURE_NOW - hours * HOUR_MS).toISOString();

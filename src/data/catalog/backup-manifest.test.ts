@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createManifestFixture } from "../../../test/support/backup-manifest.ts";
+import { createManifestFixture } from "../../../test/support/recovery/backup-manifest.ts";
 import { formatTimestampedId, parseBackupManifest } from "./backup-manifest.ts";
 
 describe("backup manifest", () => {

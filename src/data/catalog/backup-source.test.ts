@@ -3,7 +3,7 @@ import {
   createClusterBuilder,
   createUnreachableStatus,
   buildDefaultCluster,
-} from "../../../test/support/cluster-builder.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import {
   getRequestedBackupSourceNode,

@@ -1,7 +1,7 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
-import { hasDiverged } from "../../cluster/divergence.ts";
+import { hasDiverged } from "../../cluster/failover/divergence.ts";
 
 /** The node from which a backup is taken, and the reason for choosing it. */
 export interface BackupSourceNode {

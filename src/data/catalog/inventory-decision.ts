@@ -1,6 +1,6 @@
 import { pluralize } from "../../base/units.ts";
 import { formatIdTime, type Incident } from "../../cluster/incident.ts";
-import type { BackupInventory } from "../../cluster/maintenance-status.ts";
+import type { BackupInventory } from "../../cluster/status/maintenance-status.ts";
 
 /** Only the newest backups are watched, so that the record fits into a ConfigMap. */
 export const MAX_INVENTORY_SIZE = 1_000;

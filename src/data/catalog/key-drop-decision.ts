@@ -1,5 +1,5 @@
-import { detectKeyCountDrop, type KeyCountDrop } from "../../cluster/key-count-drop.ts";
-import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
+import { detectKeyCountDrop, type KeyCountDrop } from "../../cluster/recovery/key-count-drop.ts";
+import type { KeyCountBaseline } from "../../cluster/status/maintenance-status.ts";
 import {
   countVolatileKeys,
   hasFailedVerification,

@@ -1,4 +1,4 @@
-import type { BackupInventory, KeyCountBaseline } from "../../cluster/maintenance-status.ts";
+import type { BackupInventory, KeyCountBaseline } from "../../cluster/status/maintenance-status.ts";
 import type { AofArchiveState } from "../../state/state-records.ts";
 
 /** The cluster's own records of what it has stored. */

@@ -1,6 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { canBackupDiskBeMissing } from "../../cluster/backup-location.ts";
+import { canBackupDiskBeMissing } from "../../cluster/recovery/backup-location.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import {

@@ -3,7 +3,7 @@ import { describeError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { PemKeyPair } from "../../certificates/pem.ts";
-import { shouldSaveCredentials } from "../../cluster/backup-location.ts";
+import { shouldSaveCredentials } from "../../cluster/recovery/backup-location.ts";
 import { getCaFiles, listPasswordNames } from "../../config/settings/security-settings.ts";
 import { getBackupStoreLocation, type Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { SupervisorStatus } from "../../cluster/snapshot.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { createContext } from "../../engine/context.ts";

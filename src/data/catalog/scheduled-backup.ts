@@ -1,6 +1,6 @@
 import { Cron } from "croner";
 import { pollUntil, pollIndefinitely } from "../../base/clock.ts";
-import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
+import type { ScheduledTaskStatus } from "../../cluster/status/maintenance-status.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import { getScheduledRunRecord } from "../../state/state-records.ts";

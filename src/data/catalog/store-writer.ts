@@ -3,7 +3,7 @@ import { createRefusalError, type VedetteError } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { hasElapsed } from "../../base/time-window.ts";
-import { getRunningSince } from "../../cluster/running-since.ts";
+import { getRunningSince } from "../../cluster/status/running-since.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";

@@ -1,8 +1,8 @@
 import { text } from "node:stream/consumers";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { SAFETY_COPY_ID_PATTERN } from "../../cluster/safety-copy-id.ts";
-import { assessSafetyCopy, type AssessedSafetyCopy } from "../../cluster/safety-copy.ts";
+import { SAFETY_COPY_ID_PATTERN } from "../../cluster/recovery/safety-copy-id.ts";
+import { assessSafetyCopy, type AssessedSafetyCopy } from "../../cluster/recovery/safety-copy.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { listSafetyCopies, type StoredSafetyCopy } from "./stored-copies.ts";

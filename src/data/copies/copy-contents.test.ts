@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
+import type { SafetyCopyLabel } from "../../cluster/recovery/safety-copy.ts";
 import { assessCopyContents } from "./copy-contents.ts";
 
 const LABEL: SafetyCopyLabel = {

@@ -1,4 +1,4 @@
-import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
+import type { SafetyCopyLabel } from "../../cluster/recovery/safety-copy.ts";
 import { parseAofManifest } from "../../redis/aof-manifest.ts";
 import type { DataFile } from "../../runtimes/interface/node-data.ts";
 import { escapeControlChars } from "../../base/untrusted-names.ts";

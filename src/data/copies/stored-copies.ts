@@ -1,5 +1,5 @@
 import { buffer, text } from "node:stream/consumers";
-import type { SafetyCopy, SafetyCopyLabel } from "../../cluster/safety-copy.ts";
+import type { SafetyCopy, SafetyCopyLabel } from "../../cluster/recovery/safety-copy.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { isEmptyRdb } from "../../redis/rdb-keys.ts";
 import {

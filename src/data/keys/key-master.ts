@@ -2,7 +2,7 @@ import { createRefusalError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { isBeingFailedOver } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { canLoadRdb, formatRelease, type Release } from "../../cluster/version-compatibility.ts";
+import { canLoadRdb, formatRelease, type Release } from "../../cluster/versions/version-compatibility.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";

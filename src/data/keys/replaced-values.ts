@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
-import { SAFETY_COPY_KEEP_MS } from "../../cluster/safety-copy.ts";
+import { SAFETY_COPY_KEEP_MS } from "../../cluster/recovery/safety-copy.ts";
 import type { Context } from "../../engine/context.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";

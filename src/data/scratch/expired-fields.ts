@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { compareFeatureVersions, type Release } from "../../cluster/version-compatibility.ts";
+import { compareFeatureVersions, type Release } from "../../cluster/versions/version-compatibility.ts";
 import type { ConfLine } from "../../config/conf-parser.ts";
 import { parseAofManifest } from "../../redis/aof-manifest.ts";
 import type { RedisConnection } from "../../redis/connection.ts";

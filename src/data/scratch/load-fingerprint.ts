@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { formatRelease, type Release } from "../../cluster/version-compatibility.ts";
+import { formatRelease, type Release } from "../../cluster/versions/version-compatibility.ts";
 import type { ConfLine } from "../../config/conf-parser.ts";
 import type { ExpectedContents } from "../catalog/backup-manifest.ts";
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import { formatConfLine } from "../../render/redis/conf-syntax.ts";
 import { parseRedisConf } from "../../config/conf-parser.ts";
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createCommandTable } from "../../../test/support/command-table.ts";
+import { createCommandTable } from "../../../test/support/fixtures/command-table.ts";
 import { parseRedisConf } from "../../config/conf-parser.ts";
 import { InsufficientMemoryError } from "./scratch-memory.ts";
 import {

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
-import { InMemoryHosts } from "../../../test/support/in-memory-hosts.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
+import { InMemoryHosts } from "../../../test/support/fakes/in-memory-hosts.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { listProxyServices } from "../../config/aux-services.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { createContext } from "../context.ts";

@@ -1,4 +1,4 @@
-import { NodeProgressStallTracker, listLoadSyncSaveProgress } from "../../cluster/node-progress.ts";
+import { NodeProgressStallTracker, listLoadSyncSaveProgress } from "../../cluster/status/node-progress.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
 import type { Context } from "../context.ts";

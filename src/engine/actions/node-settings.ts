@@ -1,4 +1,4 @@
-import { sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
+import { sortConfigSetsToAvoidEviction } from "../../cluster/resources/eviction.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { NodeId, ClusterNode } from "../../config/topology.ts";
 import { requireNode, withNodeConnection, queryNode, type Context } from "../context.ts";

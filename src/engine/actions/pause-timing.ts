@@ -1,5 +1,5 @@
 import { pollLastValue } from "../../base/clock.ts";
-import { getPostPauseDownAfterMs } from "../../cluster/failover-pause.ts";
+import { getPostPauseDownAfterMs } from "../../cluster/failover/failover-pause.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { isTimeWindowActive } from "../../base/time-window.ts";
 import type { NodeId, Topology, SentinelNode } from "../../config/topology.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";

@@ -1,5 +1,5 @@
-import { sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
-import { getActiveFailoverPause } from "../../cluster/failover-pause.ts";
+import { sortConfigSetsToAvoidEviction } from "../../cluster/resources/eviction.ts";
+import { getActiveFailoverPause } from "../../cluster/failover/failover-pause.ts";
 import { describeError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";

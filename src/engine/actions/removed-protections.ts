@@ -1,4 +1,4 @@
-import { describeRemovedProtections } from "../../cluster/protections.ts";
+import { describeRemovedProtections } from "../../cluster/changes/protections.ts";
 import type { Context } from "../context.ts";
 
 /** Warns if `vedette.yaml` removes a protection that a production cluster has had since the file was last applied. */

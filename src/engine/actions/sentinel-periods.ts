@@ -11,7 +11,7 @@ import {
   planSentinelTimingChanges,
   type SentinelTimingStatus,
   type SentinelTimingChange,
-} from "../../cluster/sentinel-timing.ts";
+} from "../../cluster/failover/sentinel-timing.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
 
 /**

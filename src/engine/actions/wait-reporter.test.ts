@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { NodeProgressStallTracker, type LoadSyncSaveProgress } from "../../cluster/node-progress.ts";
+import { NodeProgressStallTracker, type LoadSyncSaveProgress } from "../../cluster/status/node-progress.ts";
 import { WaitProgressReporter } from "./wait-reporter.ts";
 
 /** Returns the lines reported for a series of observations that are 0.5 s apart. */

@@ -2,7 +2,7 @@ import {
   NodeProgressStallTracker,
   describeLoadSyncSaveProgress,
   type LoadSyncSaveProgress,
-} from "../../cluster/node-progress.ts";
+} from "../../cluster/status/node-progress.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../context.ts";
 

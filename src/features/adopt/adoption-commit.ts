@@ -1,13 +1,17 @@
 import { pollLastValue } from "../../base/clock.ts";
 import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
-import { evaluateFailover } from "../../cluster/availability.ts";
-import { checkPreconditions } from "../../cluster/check-preconditions.ts";
+import { evaluateFailover } from "../../cluster/availability/availability.ts";
+import { checkPreconditions } from "../../cluster/preconditions/check-preconditions.ts";
 import { getForcedFailoverCommand } from "../../cluster/checks/foreign-server-checks.ts";
 import { createSnapshotWithTopology, formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
-import { isAdoptedMasterDown, isEmptiedByResync, isExternalMaster } from "../../cluster/external-master.ts";
-import { checkFailoverNotPaused } from "../../cluster/preconditions.ts";
-import { hasDiverged } from "../../cluster/divergence.ts";
+import {
+  isAdoptedMasterDown,
+  isEmptiedByResync,
+  isExternalMaster,
+} from "../../cluster/status/external-master.ts";
+import { checkFailoverNotPaused } from "../../cluster/preconditions/preconditions.ts";
+import { hasDiverged } from "../../cluster/failover/divergence.ts";
 import type { Address, RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { addLastWriteTimes, observeCluster } from "../../engine/observe-cluster.ts";

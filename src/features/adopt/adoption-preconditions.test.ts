@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { renderAdvice } from "../../base/remedy.ts";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import { checkAdoptionPreconditions, type ExternalMasterStatus } from "./adoption-preconditions.ts";
 
 const { topology, snapshot } = createClusterBuilder().master("redis-master", { keys: {} }).sentinels(3);

@@ -2,7 +2,7 @@ import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, shell, vedette } from "../../base/remedy.ts";
-import { checkNoOtherMaster, isPromotionPending } from "../../cluster/external-master.ts";
+import { checkNoOtherMaster, isPromotionPending } from "../../cluster/status/external-master.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";

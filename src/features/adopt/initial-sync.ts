@@ -11,8 +11,8 @@ import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { connectWithClusterCredentials } from "./external-master.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
-import { hasDiverged } from "../../cluster/divergence.ts";
-import { MAX_FULL_RESYNCS_PER_NODE } from "../../cluster/resync-loop.ts";
+import { hasDiverged } from "../../cluster/failover/divergence.ts";
+import { MAX_FULL_RESYNCS_PER_NODE } from "../../cluster/failover/resync-loop.ts";
 
 const POLL_INTERVAL_MS = 500;
 

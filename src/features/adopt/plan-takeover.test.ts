@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { renderAdvice } from "../../base/remedy.ts";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import { checkPreconditions } from "../../cluster/check-preconditions.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
+import { checkPreconditions } from "../../cluster/preconditions/check-preconditions.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import type { RedisStatus, SentinelStatus } from "../../cluster/snapshot.ts";
 import { selectTakeover } from "./plan-takeover.ts";

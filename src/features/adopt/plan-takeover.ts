@@ -4,7 +4,7 @@ import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Step } from "../../engine/steps.ts";
 import { planMasterReassignment } from "./plan-adopt.ts";
-import { checkNoReplicaDiverged, hasDiverged } from "../../cluster/divergence.ts";
+import { checkNoReplicaDiverged, hasDiverged } from "../../cluster/failover/divergence.ts";
 
 /** The node that replaces an adopted master that stopped before the switchover. */
 export interface Takeover {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { checkReplicationTransport } from "./source-requirements.ts";
 

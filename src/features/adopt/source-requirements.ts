@@ -1,7 +1,7 @@
 import { advise, setting, vedette } from "../../base/remedy.ts";
 import { formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import type { Address } from "../../cluster/snapshot.ts";
-import { compareFeatureVersions } from "../../cluster/version-compatibility.ts";
+import { compareFeatureVersions } from "../../cluster/versions/version-compatibility.ts";
 import type { Topology } from "../../config/topology.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getServerInfo } from "../../redis/info.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { describeError } from "../../base/errors.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import { PeriodicAofArchiver } from "./archive-task.ts";

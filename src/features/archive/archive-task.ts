@@ -6,7 +6,7 @@ import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 import { ArchiveWorkerProcess } from "./worker-process.ts";
-import { getReplacement } from "../../cluster/takeover-status.ts";
+import { getReplacement } from "../../cluster/recovery/takeover-status.ts";
 
 /**
  * A supervisor task that runs the archiver at the configured interval, and whenever a node stops,

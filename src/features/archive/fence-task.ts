@@ -1,6 +1,6 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { describeTakeover, getReplacement, type Takeover } from "../../cluster/takeover-status.ts";
-import { FENCE_SETTINGS } from "../../cluster/fence-settings.ts";
+import { describeTakeover, getReplacement, type Takeover } from "../../cluster/recovery/takeover-status.ts";
+import { FENCE_SETTINGS } from "../../cluster/failover/fence-settings.ts";
 import { isOnLocalHost, type NodeId } from "../../config/topology.ts";
 import { queryNode, requireNode, type Context } from "../../engine/context.ts";
 import { runTaskOnNodesConcurrently, type SupervisorTask } from "../../engine/supervisor-task.ts";

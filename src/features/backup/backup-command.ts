@@ -2,7 +2,7 @@ import type { JsonHeader } from "../../base/json-header.ts";
 import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { findBackupLocationRisk } from "../../cluster/backup-location.ts";
+import { findBackupLocationRisk } from "../../cluster/recovery/backup-location.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";

@@ -1,4 +1,4 @@
-import type { BackupDiagnostics, BackupDiagnosticsEntry } from "../../cluster/diagnostic-data.ts";
+import type { BackupDiagnostics, BackupDiagnosticsEntry } from "../../cluster/status/diagnostic-data.ts";
 import { describeError } from "../../base/errors.ts";
 import {
   findLaterUnknownBackup,

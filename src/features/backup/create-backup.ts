@@ -34,7 +34,7 @@ import {
   chooseIsolatedSourceNode,
 } from "../../data/catalog/backup-source.ts";
 import type { BackupStore } from "../../data/store/backup-store.ts";
-import { checkNoReplicaDiverged } from "../../cluster/divergence.ts";
+import { checkNoReplicaDiverged } from "../../cluster/failover/divergence.ts";
 
 /**
  * The maximum number of snapshot attempts. Another save may replace the RDB file before it is read, and on a

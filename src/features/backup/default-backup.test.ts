@@ -1,7 +1,7 @@
 import { expect, it, vi } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
-import { listTopologyProblems, parseTestTopology } from "../../../test/support/topology-text.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
+import { listTopologyProblems, parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { systemClock } from "../../base/clock.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import { isHealthy } from "../../cluster/finding.ts";

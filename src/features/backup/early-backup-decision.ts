@@ -1,6 +1,6 @@
 import { hasElapsed } from "../../base/time-window.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
-import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
+import type { ScheduledTaskStatus } from "../../cluster/status/maintenance-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
 

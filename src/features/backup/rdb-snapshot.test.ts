@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
 import { createContext } from "../../engine/context.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { startBackgroundSave } from "./rdb-snapshot.ts";

@@ -16,7 +16,7 @@ import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { pickRandomKeys, parseKeySample, buildKeyDigestCommand } from "../../data/scratch/key-digest.ts";
 import { sumKeyCounts, type ExpectedContents, type SampledKey } from "../../data/catalog/backup-manifest.ts";
 import { pollIndefinitely } from "../../base/clock.ts";
-import { refuseDivergedReplica } from "../../cluster/divergence.ts";
+import { refuseDivergedReplica } from "../../cluster/failover/divergence.ts";
 import { getReplicationOffset, parseKeyCounts } from "../../data/catalog/key-counts.ts";
 
 /** How long to wait for a reply from the source node, in ms. The save itself has no time limit. */

@@ -1,7 +1,7 @@
 import { expect, it, describe } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
-import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
+import type { ScheduledTaskStatus } from "../../cluster/status/maintenance-status.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import {

@@ -3,10 +3,10 @@ import { isDeepStrictEqual } from "node:util";
 import { Cron } from "croner";
 import { describeError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
-import { selectScheduledJobHost } from "../../cluster/lead-supervisor.ts";
-import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
-import { lacksPrivateKey } from "../../cluster/identity-advice.ts";
-import { adviseRestoreTest } from "../../cluster/restore-test.ts";
+import { selectScheduledJobHost } from "../../cluster/status/lead-supervisor.ts";
+import type { ScheduledTaskStatus } from "../../cluster/status/maintenance-status.ts";
+import { lacksPrivateKey } from "../../cluster/advice/identity-advice.ts";
+import { adviseRestoreTest } from "../../cluster/recovery/restore-test.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
@@ -17,7 +17,7 @@ import type { Reporter } from "../../base/reporter.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import { countKeysForEarlyBackup, isEarlyBackupDue } from "./early-backup-decision.ts";
-import { getReplacement } from "../../cluster/takeover-status.ts";
+import { getReplacement } from "../../cluster/recovery/takeover-status.ts";
 
 /** The interval between schedule checks, in ms. Schedules have a resolution of one minute. */
 const CHECK_INTERVAL_MS = 5_000;

@@ -10,10 +10,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { createManifestFixture } from "../../../test/support/backup-manifest.ts";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { createManifestFixture } from "../../../test/support/recovery/backup-manifest.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import { systemClock } from "../../base/clock.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";

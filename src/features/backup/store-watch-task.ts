@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { hasElapsed } from "../../base/time-window.ts";
-import type { BackupInventory } from "../../cluster/maintenance-status.ts";
+import type { BackupInventory } from "../../cluster/status/maintenance-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
@@ -21,7 +21,7 @@ import { readManifests } from "../../data/catalog/read-manifests.ts";
 import { HEARTBEAT_INTERVAL_MS, writeStoreHeartbeat } from "../../data/catalog/store-heartbeat.ts";
 import { MAX_MANIFEST_BYTES, type BackupStore } from "../../data/store/backup-store.ts";
 import { openBackupStore } from "../../data/store/open-store.ts";
-import { getReplacement } from "../../cluster/takeover-status.ts";
+import { getReplacement } from "../../cluster/recovery/takeover-status.ts";
 import { claimStore } from "../../data/catalog/store-writer.ts";
 
 /**

@@ -1,8 +1,8 @@
 import { createReadStream } from "node:fs";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
-import { adaptRemedy } from "../../cluster/adapt-remedy.ts";
-import { canLoadRdb, formatRelease } from "../../cluster/version-compatibility.ts";
+import { adaptRemedy } from "../../cluster/advice/adapt-remedy.ts";
+import { canLoadRdb, formatRelease } from "../../cluster/versions/version-compatibility.ts";
 import { detectInstalledServerBuild } from "../../engine/installed-server.ts";
 import { BinaryFailedError } from "../../engine/run-binary.ts";
 import { parseRdbCheckResult, runRdbCheck, parseRdbReplicationOffset } from "../../engine/run-rdb-check.ts";

@@ -2,9 +2,9 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { generateIdentity, identityToRecipient } from "../../../test/support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../../test/support/recovery/age-keys.ts";
 import { createSilentIo } from "../../../test/support/cli.ts";
-import { listTopologyProblems } from "../../../test/support/topology-text.ts";
+import { listTopologyProblems } from "../../../test/support/fixtures/topology-text.ts";
 import { UsageError } from "../../base/errors.ts";
 import { loadTopology } from "../../config/load-topology.ts";
 import type { CliOptions } from "../../terminal/options.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generateHybridIdentity, identityToRecipient } from "age-encryption";
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { generateIdentity } from "../../../test/support/age-keys.ts";
+import { generateIdentity } from "../../../test/support/recovery/age-keys.ts";
 import { createSilentIo } from "../../../test/support/cli.ts";
 import { createCertificateAuthority, issueCertificate } from "../../certificates/certificate-authority.ts";
 import { loadTopology } from "../../config/load-topology.ts";

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { createUniformPasswords } from "../../../test/support/security-fixtures.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
+import { createUniformPasswords } from "../../../test/support/fixtures/security-fixtures.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import type { SentinelNode, Topology } from "../../config/topology.ts";

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { NotCreatedByVedetteError } from "../../base/bounded-text.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { hasElapsed } from "../../base/time-window.ts";
-import { shouldSaveCredentials } from "../../cluster/backup-location.ts";
+import { shouldSaveCredentials } from "../../cluster/recovery/backup-location.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { getBackupStoreLocation } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";

@@ -2,10 +2,10 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { generateIdentity, identityToRecipient } from "../../../test/support/age-keys.ts";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { generateIdentity, identityToRecipient } from "../../../test/support/recovery/age-keys.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import { describeError } from "../../base/errors.ts";
 import { DAY_MS } from "../../base/units.ts";
 import { createCertificateAuthority } from "../../certificates/certificate-authority.ts";

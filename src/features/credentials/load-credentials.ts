@@ -3,7 +3,7 @@ import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { advise, setting } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
 import { parseCertificates } from "../../certificates/certificate-chain.ts";
-import { assertFileMatchesCluster, SEPARATION_ADVICE } from "../../cluster/protections.ts";
+import { assertFileMatchesCluster, SEPARATION_ADVICE } from "../../cluster/changes/protections.ts";
 import { getBackupStoreLocation, type Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import type { ExistingCluster } from "../lifecycle/existing-cluster.ts";

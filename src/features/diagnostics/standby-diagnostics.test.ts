@@ -5,12 +5,12 @@ import {
   createUnreachableStatus,
   FIXTURE_NOW,
   PARKED_STATUS,
-} from "../../../test/support/cluster-builder.ts";
-import { createClusterDiagnostics } from "../../../test/support/diagnostics-fixtures.ts";
-import { summarizeDiagnoses } from "../../../test/support/doctor-helpers.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
+import { createClusterDiagnostics } from "../../../test/support/fixtures/diagnostics-fixtures.ts";
+import { summarizeDiagnoses } from "../../../test/support/fixtures/doctor-helpers.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
-import { toStatusJson } from "../../cluster/status-json.ts";
-import { listStopBlockers } from "../../cluster/stop-blockers.ts";
+import { toStatusJson } from "../../cluster/status/status-json.ts";
+import { listStopBlockers } from "../../cluster/preconditions/stop-blockers.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
 import { evaluateProductionChecklist } from "./doctor/production-checklist.ts";
 import { buildHealthChecks, buildWritesCheck } from "./status/health-checks.ts";

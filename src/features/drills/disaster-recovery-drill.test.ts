@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { waitForReplicasToCatchUp } from "./disaster-recovery-drill.ts";

@@ -4,7 +4,7 @@ import { mapNodes } from "../../config/topology.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { createContext } from "../../engine/context.ts";
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import { MasterAddressPoller } from "./drill-observer.ts";
 

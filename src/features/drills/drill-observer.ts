@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
-import { queryNodeBatch } from "../../cluster/batch-query.ts";
+import { queryNodeBatch } from "../../cluster/status/batch-query.ts";
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { formatHostPort, isSameAddress } from "../../config/names-and-addresses.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
-import { buildDefaultCluster, createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster, createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import {
   findScenarioSkipReason,
   assignDrillTargets,

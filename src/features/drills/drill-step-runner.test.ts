@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { requireDrillScenario } from "../../../test/support/drill-helpers.ts";
+import { requireDrillScenario } from "../../../test/support/fixtures/drill-helpers.ts";
 import type { Context } from "../../engine/context.ts";
 import type { DrillObserver } from "./drill-observer.ts";
 import { DrillStepRunner, type DrillStepPlan } from "./drill-step-runner.ts";

@@ -1,6 +1,10 @@
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollLastValue, pollUntil } from "../../base/clock.ts";
-import { listConvergenceIssues, findConvergenceIssues, isIssueAbout } from "../../cluster/convergence.ts";
+import {
+  listConvergenceIssues,
+  findConvergenceIssues,
+  isIssueAbout,
+} from "../../cluster/availability/convergence.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";

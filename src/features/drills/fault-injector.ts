@@ -5,7 +5,7 @@ import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError, getErrorCode } from "../../base/errors.ts";
 import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
-import type { BatchCommand } from "../../cluster/batch-query.ts";
+import type { BatchCommand } from "../../cluster/status/batch-query.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../config/topology.ts";
 import { assertNoErrorReply, DEMOTION_CLIENT_NAME } from "../failover/promotion/pending-demotion.ts";

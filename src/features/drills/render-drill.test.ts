@@ -1,5 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { createDrillRunFixture, createDrillSuiteFixture } from "../../../test/support/drill-fixtures.ts";
+import {
+  createDrillRunFixture,
+  createDrillSuiteFixture,
+} from "../../../test/support/fixtures/drill-fixtures.ts";
 import { renderDrillRun, renderDrillSuite } from "./render-drill.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
 

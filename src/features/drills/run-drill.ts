@@ -1,6 +1,6 @@
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollLastValue, pollUntil } from "../../base/clock.ts";
-import { describeFailoverPause } from "../../cluster/failover-pause.ts";
+import { describeFailoverPause } from "../../cluster/failover/failover-pause.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, createRefusalError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";

@@ -3,7 +3,7 @@ import {
   createClusterBuilder,
   FIXTURE_NOW,
   buildDefaultCluster,
-} from "../../../test/support/cluster-builder.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import type {
   ReplicationPositions,
   ReplicationPosition,

@@ -1,5 +1,5 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { countKeys } from "../../cluster/data-choice.ts";
+import { countKeys } from "../../cluster/failover/data-choice.ts";
 import { isWritableMaster } from "../../cluster/cluster-view.ts";
 import type {
   ReplicationPosition,
@@ -13,8 +13,8 @@ import {
   type RedisNode,
   type Topology,
 } from "../../config/topology.ts";
-import { estimatePromotionEviction } from "../../cluster/eviction.ts";
-import { hasDiverged } from "../../cluster/divergence.ts";
+import { estimatePromotionEviction } from "../../cluster/resources/eviction.ts";
+import { hasDiverged } from "../../cluster/failover/divergence.ts";
 
 /** How much older than the last write a position may be (ms). The supervisor records positions at least every 2 s. */
 const MAX_POSITION_AGE_MS = 5_000;

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { createClusterBuilder, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import {
   SWITCHOVER_RECORD,

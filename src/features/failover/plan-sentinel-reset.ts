@@ -3,7 +3,7 @@ import {
   listRedisCliReplicaHosts,
   listStaleSentinelEntries,
   listForeignSentinels,
-} from "../../cluster/sentinel-entries.ts";
+} from "../../cluster/failover/sentinel-entries.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Step } from "../../engine/steps.ts";
 

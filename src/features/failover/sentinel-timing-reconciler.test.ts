@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import { createFakeLease } from "../../../test/support/fake-lease.ts";
-import { buildHostsSnapshot } from "../../../test/support/hosts-snapshot.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createFakeLease } from "../../../test/support/fakes/fake-lease.ts";
+import { buildHostsSnapshot } from "../../../test/support/fixtures/hosts-snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { findSentinelWithClockSetBack, SentinelTimingReconciler } from "./sentinel-timing-reconciler.ts";
 

@@ -13,7 +13,7 @@ import {
   getDesiredSentinelTiming,
   describeSentinelTimingChange,
   planSentinelTimingChanges,
-} from "../../cluster/sentinel-timing.ts";
+} from "../../cluster/failover/sentinel-timing.ts";
 import {
   findNode,
   isOnLocalHost,
@@ -21,7 +21,7 @@ import {
   type SentinelNode,
   type Topology,
 } from "../../config/topology.ts";
-import { shouldEndExpiredPause } from "../../cluster/lead-supervisor.ts";
+import { shouldEndExpiredPause } from "../../cluster/status/lead-supervisor.ts";
 import { readActivePause } from "../../engine/observe-cluster.ts";
 import { endExpiredFailoverPause } from "../../engine/actions/pause-timing.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";

@@ -16,7 +16,7 @@ import {
   type SentinelMajorityMaster,
   type SentinelMasterReply,
 } from "./stale-master-decision.ts";
-import { queryNodeBatch, type ObserveOptions } from "../../cluster/batch-query.ts";
+import { queryNodeBatch, type ObserveOptions } from "../../cluster/status/batch-query.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../redis/sentinel-replies.ts";
 import { ErrorDeduplicator } from "../../engine/supervisor-task.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 import {
   applyPendingFailovers,

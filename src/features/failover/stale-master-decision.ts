@@ -1,7 +1,7 @@
 import type { Snapshot, Address } from "../../cluster/snapshot.ts";
 import { isWritableMaster } from "../../cluster/cluster-view.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import { findMajorityMaster } from "../../cluster/assemble-snapshot.ts";
+import { findMajorityMaster } from "../../cluster/status/assemble-snapshot.ts";
 import type { FailoverEntry } from "../../state/failover-entries.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createPeriodEvent } from "../../../test/support/availability-history.ts";
+import { createPeriodEvent } from "../../../test/support/fixtures/availability-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { getAvailabilityPeriods, type RecordingStatus } from "./availability-periods.ts";
 import { listWriteGaps, sumAvailability } from "./write-gaps.ts";

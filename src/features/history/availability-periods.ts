@@ -1,10 +1,10 @@
-import type { Availability } from "../../cluster/availability.ts";
+import type { Availability } from "../../cluster/availability/availability.ts";
 import {
   HEARTBEAT_INTERVAL_MS,
   MAX_PROBE_GAP_MS,
   type AvailabilityHeartbeat,
   type RecordedPeriod,
-} from "../../cluster/recorded-availability.ts";
+} from "../../cluster/availability/recorded-availability.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { isMasterChange } from "./failover-correlation.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { EventReorderBuffer, parseSentinelLogEvents, type ClusterEvent } from "./cluster-event.ts";
 import { parseLogLine } from "../../runtimes/shared/logs/log-lines.ts";
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { UsageError } from "../../base/errors.ts";
 import type { Context } from "../../engine/context.ts";
 import { parseLogLine } from "../../runtimes/shared/logs/log-lines.ts";

@@ -1,12 +1,12 @@
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { SentinelNode, Topology } from "../../config/topology.ts";
 import { createContext } from "../../engine/context.ts";
 import { ClusterEventStream } from "./event-stream.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
 
 let redis: FakeRedis;
 beforeEach(async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createPeriodEvent } from "../../../test/support/availability-history.ts";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createPeriodEvent } from "../../../test/support/fixtures/availability-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import {
   buildMonthlyAvailabilityReport,

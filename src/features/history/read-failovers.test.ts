@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { createContext } from "../../engine/context.ts";
 import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
 
 let dir: string;
 beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "vedette-logs-"))));

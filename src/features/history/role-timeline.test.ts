@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import { createPeriodEvent } from "../../../test/support/availability-history.ts";
+import { createPeriodEvent } from "../../../test/support/fixtures/availability-history.ts";
 import { buildRoleTimelines } from "./role-timeline.ts";
 
 const { snapshot } = buildDefaultCluster();

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import type { Context } from "../../engine/context.ts";
 import { parseLogLine } from "../../runtimes/shared/logs/log-lines.ts";
 import { selectLogs } from "./cluster-logs.ts";

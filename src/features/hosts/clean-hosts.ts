@@ -1,6 +1,6 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { assertFileMatchesCluster, listProtections } from "../../cluster/protections.ts";
+import { assertFileMatchesCluster, listProtections } from "../../cluster/changes/protections.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";

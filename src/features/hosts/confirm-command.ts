@@ -1,12 +1,16 @@
 import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
-import { describeEviction, listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
+import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/changes/durability-change.ts";
+import {
+  describeEviction,
+  listMemoryChanges,
+  type MemoryChange,
+} from "../../cluster/changes/memory-change.ts";
 import {
   describeBackupLoss,
   describeRemovedProtections,
   listProtections,
-} from "../../cluster/protections.ts";
+} from "../../cluster/changes/protections.ts";
 import type { ConfirmationPrompt } from "../../engine/operation.ts";
 import { buildLauncherCommand } from "./launcher-command.ts";
 import { confirmAction } from "../../terminal/io.ts";
@@ -25,7 +29,7 @@ import type { Preflight } from "./preflight.ts";
 import type { SshSession } from "./ssh-session.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { assertChangedDefaultsChosen } from "../../config/changed-defaults.ts";
-import { describeModuleRemoval, listClusterModules } from "../../cluster/module-change.ts";
+import { describeModuleRemoval, listClusterModules } from "../../cluster/changes/module-change.ts";
 
 // A host runs a command only after the deployment. These functions obtain its questions and refusals before that.
 

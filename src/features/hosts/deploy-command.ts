@@ -65,8 +65,8 @@ import {
 } from "./confirm-command.ts";
 import { findPreviousDeployment, revertDeployment } from "./revert-deployment.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
-import { listAutomaticRebootWarnings } from "../../cluster/automatic-reboots.ts";
-import { findConfiguredMemoryShortage } from "../../cluster/host-memory.ts";
+import { listAutomaticRebootWarnings } from "../../cluster/advice/automatic-reboots.ts";
+import { findConfiguredMemoryShortage } from "../../cluster/resources/host-memory.ts";
 import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/additional-passwords.ts";
 import type { ClusterCredentials } from "../../data/catalog/credentials-format.ts";
 import { runUpOnHostWithCredentials } from "./send-credentials.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parse } from "yaml";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { readCopiedFile, renderDeployedConfig } from "./deployed-config.ts";
 
 const HOSTS = "name: shop\nhosts: [admin@a.example.com, { ssh: b, address: 10.9.9.9, zone: x }, c]\n";

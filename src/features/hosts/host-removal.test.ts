@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
+import { createHostFacts, createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { planHostRemoval } from "./host-removal.ts";
 import { planMembershipChange } from "./plan-membership.ts";

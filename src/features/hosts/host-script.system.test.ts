@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { createTree, runScript } from "../../../test/support/provision-script.ts";
+import { createTree, runScript } from "../../../test/support/hosts/provision-script.ts";
 import { formatCall } from "./host-script.ts";
 
 // The user `nobody` plays the user `vedette`. Only root can give it files.

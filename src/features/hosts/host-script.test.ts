@@ -1,7 +1,7 @@
 import { readdirSync } from "node:fs";
 import { totalmem } from "node:os";
 import { describe, expect, it } from "vitest";
-import { createTree, runScript } from "../../../test/support/provision-script.ts";
+import { createTree, runScript } from "../../../test/support/hosts/provision-script.ts";
 import { parseHostFacts } from "./host-facts.ts";
 import { formatCall } from "./host-script.ts";
 

@@ -1,8 +1,8 @@
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { createLocalHostReader } from "../../../test/support/hosts-reader.ts";
-import { expectVedetteError } from "../../../test/support/s3-fixtures.ts";
+import { createLocalHostReader } from "../../../test/support/hosts/hosts-reader.ts";
+import { expectVedetteError } from "../../../test/support/recovery/s3-fixtures.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { readClusterId, readOptionalHostFile } from "./host-state-files.ts";
 

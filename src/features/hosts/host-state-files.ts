@@ -1,7 +1,7 @@
 import { VedetteError } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { advise, shell } from "../../base/remedy.ts";
-import type { StandbyRecord } from "../../cluster/standby-status.ts";
+import type { StandbyRecord } from "../../cluster/standby/standby-status.ts";
 import type { Topology } from "../../config/topology.ts";
 import { HOST_USER } from "../../render/systemd/host-layout.ts";
 import { getRecordFile } from "../../runtimes/control-plane/file-store.ts";

@@ -1,11 +1,11 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { createManifestFixture } from "../../../test/support/backup-manifest.ts";
+import { createManifestFixture } from "../../../test/support/recovery/backup-manifest.ts";
 import { createSilentIo } from "../../../test/support/cli.ts";
-import { createTestDeployment } from "../../../test/support/host-facts.ts";
-import { createLocalHostReader } from "../../../test/support/hosts-reader.ts";
-import { expectVedetteError } from "../../../test/support/s3-fixtures.ts";
+import { createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
+import { createLocalHostReader } from "../../../test/support/hosts/hosts-reader.ts";
+import { expectVedetteError } from "../../../test/support/recovery/s3-fixtures.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { recordClusterDeletion } from "../stored-backups/left-behind-backups.ts";
 import { assertNoHostBackupsLeftBehind, getHostsSite } from "./hosts-site.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { createHostFacts, createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
+import { createHostFacts, createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
 import {
   describeHostPlan,
   hashText,

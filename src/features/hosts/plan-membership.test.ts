@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { renderAdvice } from "../../base/remedy.ts";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import { toStatusJson } from "../../cluster/status-json.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
+import { toStatusJson } from "../../cluster/status/status-json.ts";
 import { selectAgentKey } from "./agent-key.ts";
 import { parseDeployedConfig } from "./deployed-config.ts";
 import { parseHostFacts, type InspectedHost } from "./host-facts.ts";

@@ -1,7 +1,7 @@
 import { advise, CONFIG_FILE, vedette, type Advice } from "../../base/remedy.ts";
 import { formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
-import { formatHostNames } from "../../cluster/host-status.ts";
-import type { StatusJson } from "../../cluster/status-json.ts";
+import { formatHostNames } from "../../cluster/status/host-status.ts";
+import type { StatusJson } from "../../cluster/status/status-json.ts";
 import {
   AGENT_KEY_FILE,
   AGENT_KEY_PATTERN,

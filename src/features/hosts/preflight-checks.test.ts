@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
+import { createHostFacts, createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
 import { parseDeployedConfig } from "./deployed-config.ts";
 import type { HostFacts, InspectedHost, NetworkFacts } from "./host-facts.ts";
 import {

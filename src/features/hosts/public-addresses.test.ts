@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createHostFacts } from "../../../test/support/host-facts.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { createHostFacts } from "../../../test/support/fixtures/host-facts.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { listHostsWithDetectedAddress } from "./deployed-config.ts";
 import { createDeployment } from "./preflight.ts";

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from "vitest";
-import { createTestDeployment } from "../../../test/support/host-facts.ts";
+import { createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
 import { listPasswordNames } from "../../config/settings/security-settings.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import {

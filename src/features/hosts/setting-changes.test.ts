@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
+import { createHostFacts, createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
 import type { InspectedHost } from "./host-facts.ts";
 import { hashText, type Deployment } from "./plan-deployment.ts";
 import { getS3CredentialsWarning, listSettingChanges } from "./setting-changes.ts";

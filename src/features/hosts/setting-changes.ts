@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { formatHostNames } from "../../cluster/host-status.ts";
+import { formatHostNames } from "../../cluster/status/host-status.ts";
 import { parseYamlDocument } from "../../config/yaml-document.ts";
 import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
 import { redactTopologyText } from "../diagnostics/support-bundle/collect-config.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createTestDeployment } from "../../../test/support/host-facts.ts";
+import { createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
 import { checkStandbyConversion } from "./standby-conversion.ts";
 
 function parse(of: string | null) {

@@ -4,10 +4,10 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { ArchiveFixture } from "../../../test/support/archive-fixture.ts";
-import { createTestDeployment } from "../../../test/support/host-facts.ts";
-import { createLocalHostReader } from "../../../test/support/hosts-reader.ts";
-import { expectVedetteError, stubAwsCredentials } from "../../../test/support/s3-fixtures.ts";
+import { ArchiveFixture } from "../../../test/support/recovery/archive-fixture.ts";
+import { createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
+import { createLocalHostReader } from "../../../test/support/hosts/hosts-reader.ts";
+import { expectVedetteError, stubAwsCredentials } from "../../../test/support/recovery/s3-fixtures.ts";
 import { checkNewSourceName } from "./standby-source-check.ts";
 
 type Denied = "list" | "get" | "base" | null;

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { createTestDeployment } from "../../../test/support/host-facts.ts";
+import { createTestDeployment } from "../../../test/support/fixtures/host-facts.ts";
 import { ClusterStateFile } from "../../runtimes/hosts/cluster-state-file.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { selectProbedHost, sortReplicaHostsFirst } from "./forward-command.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import { listOpenIncidents, type Incident } from "../../cluster/incident.ts";
 import type { Context } from "../../engine/context.ts";
 import { findUnconfirmedImpact } from "../../engine/operation.ts";

@@ -9,7 +9,7 @@ import {
   rankEvidence,
   type Incident,
 } from "../../cluster/incident.ts";
-import type { SafetyCopy } from "../../cluster/safety-copy.ts";
+import type { SafetyCopy } from "../../cluster/recovery/safety-copy.ts";
 import { appendHistory, type Context } from "../../engine/context.ts";
 import {
   createDestructiveImpact,

@@ -1,6 +1,6 @@
 import type { Incident } from "../../cluster/incident.ts";
-import { createEmptyKeyCountBaseline } from "../../cluster/key-count-drop.ts";
-import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
+import { createEmptyKeyCountBaseline } from "../../cluster/recovery/key-count-drop.ts";
+import type { KeyCountBaseline } from "../../cluster/status/maintenance-status.ts";
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { INCIDENTS_RECORD, recordIncident } from "../../state/incident-record.ts";

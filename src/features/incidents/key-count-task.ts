@@ -1,4 +1,4 @@
-import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
+import type { KeyCountBaseline } from "../../cluster/status/maintenance-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { queryNode, type Context } from "../../engine/context.ts";

@@ -1,8 +1,12 @@
 import { pluralize } from "../../base/units.ts";
 import { formatList } from "../../cluster/cluster-view.ts";
 import { formatIdTime, type Incident } from "../../cluster/incident.ts";
-import { detectKeyCountDrop, KEY_DROP_MIN_KEYS, type KeyCountDrop } from "../../cluster/key-count-drop.ts";
-import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
+import {
+  detectKeyCountDrop,
+  KEY_DROP_MIN_KEYS,
+  type KeyCountDrop,
+} from "../../cluster/recovery/key-count-drop.ts";
+import type { KeyCountBaseline } from "../../cluster/status/maintenance-status.ts";
 
 /** How many `FLUSHALL` and `FLUSHDB` commands a server process has executed. */
 export interface FlushCounts {

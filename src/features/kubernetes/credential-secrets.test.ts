@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
 import type { KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
 import type { ClusterCredentials } from "../../data/catalog/credentials-format.ts";
-import { generateIdentity, identityToRecipient } from "../../../test/support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../../test/support/recovery/age-keys.ts";
 import { prepareCredentialSecrets, publishEncryptedCa } from "./credential-secrets.ts";
 
 const SAVED: ClusterCredentials = {

@@ -4,7 +4,7 @@ import * as z from "zod";
 import { createRefusalError } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { advise, CONFIG_FILE, setting, shell, vedette } from "../../base/remedy.ts";
-import { listProtections } from "../../cluster/protections.ts";
+import { listProtections } from "../../cluster/changes/protections.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { CLUSTER_NAME_LABEL, STATE_CONFIG_MAP_SUFFIX } from "../../render/kubernetes/object-helpers.ts";

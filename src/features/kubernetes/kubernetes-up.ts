@@ -1,5 +1,5 @@
-import { parseImageRelease } from "../../cluster/version-compatibility.ts";
-import type { StatusJson } from "../../cluster/status-json.ts";
+import { parseImageRelease } from "../../cluster/versions/version-compatibility.ts";
+import type { StatusJson } from "../../cluster/status/status-json.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
@@ -24,21 +24,21 @@ import type { Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { resolveUpgradeImage, prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import { buildPreflightReport, type PreflightReport } from "../upgrade/preflight/preflight-report.ts";
-import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-policy.ts";
+import { assertDefaultImageKeepsRelease } from "../../cluster/versions/default-image-policy.ts";
 import { publishEncryptedCa } from "./credential-secrets.ts";
 import { recordConfigFile } from "./deployed-cluster.ts";
 import { checkPodsCanResync } from "./restart-dry-run.ts";
 import { planStandbyDeployment } from "./standby-deployment.ts";
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
-import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
+import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/resources/eviction.ts";
 import {
   describeBackupLoss,
   describeRemovedProtections,
   listProtections,
-} from "../../cluster/protections.ts";
-import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
-import { describeEviction, listMemoryChanges } from "../../cluster/memory-change.ts";
+} from "../../cluster/changes/protections.ts";
+import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/changes/durability-change.ts";
+import { describeEviction, listMemoryChanges } from "../../cluster/changes/memory-change.ts";
 import {
   createRiskRefusal,
   parseMasterMemory,
@@ -50,7 +50,7 @@ import { createReplacementPrompt } from "../standby/plan-standby-up.ts";
 import { createUpPrompt } from "../lifecycle/up.ts";
 import { assertChangedDefaultsChosen } from "../../config/changed-defaults.ts";
 import { assertStoppedPodsNotReplaced } from "./replaced-release.ts";
-import { describeModuleRemoval, listClusterModules } from "../../cluster/module-change.ts";
+import { describeModuleRemoval, listClusterModules } from "../../cluster/changes/module-change.ts";
 
 /** The context of an operation that runs outside Kubernetes and reaches the cluster only through kubectl. */
 export type KubectlContext = Pick<Context, "topology" | "report">;

@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { SwitchoverScheduleJson } from "../../cluster/switchover-schedule.ts";
+import type { SwitchoverScheduleJson } from "../../cluster/failover/switchover-schedule.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -11,7 +11,7 @@ import type { NodeId } from "../../config/topology.ts";
 import type { RestartPlan } from "../lifecycle/plan-restart.ts";
 import { assertImpactsConfirmed, type Operation } from "../../engine/operation.ts";
 import { KUBERNETES_STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
-import { assertFileMatchesCluster } from "../../cluster/protections.ts";
+import { assertFileMatchesCluster } from "../../cluster/changes/protections.ts";
 import { readClusterInNamespace } from "./deployed-cluster.ts";
 import { proposePodRestart } from "./restart-dry-run.ts";
 import { isDeployedStandby } from "./standby-deployment.ts";

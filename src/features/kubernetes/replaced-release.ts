@@ -3,7 +3,7 @@ import * as z from "zod";
 import { VedetteError } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { Takeover } from "../../cluster/takeover-status.ts";
+import { Takeover } from "../../cluster/recovery/takeover-status.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { SUPERVISOR_COMPONENT, type KubernetesObject } from "../../render/kubernetes/object-helpers.ts";

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
 import { systemClock } from "../../base/clock.ts";
 import { mapNodes } from "../../config/topology.ts";
 import { createContext } from "../../engine/context.ts";

@@ -1,5 +1,9 @@
 import { describeError } from "../../base/errors.ts";
-import { computeRoleLabels, moveMasterLabel, type RoleLabels } from "../../cluster/role-labels.ts";
+import {
+  computeRoleLabels,
+  moveMasterLabel,
+  type RoleLabels,
+} from "../../cluster/availability/role-labels.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { ACL_USERS } from "../../config/acl-users.ts";
 import type { NodeId } from "../../config/topology.ts";

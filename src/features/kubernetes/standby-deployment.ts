@@ -2,7 +2,7 @@ import type { ConfigMap } from "kubernetes-types/core/v1.d.ts";
 import { createRefusalError } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import type { StandbyRecord } from "../../cluster/standby-status.ts";
+import type { StandbyRecord } from "../../cluster/standby/standby-status.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { STATE_CONFIG_MAP_SUFFIX } from "../../render/kubernetes/object-helpers.ts";

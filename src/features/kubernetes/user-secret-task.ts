@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { ChangedUserSecret } from "../../cluster/maintenance-status.ts";
+import type { ChangedUserSecret } from "../../cluster/status/maintenance-status.ts";
 import { listAllNodes, type NodeId } from "../../config/topology.ts";
 import { listUserLogins } from "../../engine/actions/user-connections.ts";
 import { queryNode, type ObservingContext } from "../../engine/context.ts";

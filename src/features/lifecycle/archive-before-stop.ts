@@ -5,7 +5,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { formatDuration } from "../../base/units.ts";
 import { isWritableMaster } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { getReplacement } from "../../cluster/takeover-status.ts";
+import { getReplacement } from "../../cluster/recovery/takeover-status.ts";
 import type { Topology } from "../../config/topology.ts";
 import { captureCliOutput } from "../../engine/cli-subprocess.ts";
 import { withLease, type Context } from "../../engine/context.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createRefusalError, describeError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import { formatList } from "../../cluster/cluster-view.ts";
-import { isRedisOnlyRdbHeader } from "../../cluster/version-compatibility.ts";
+import { isRedisOnlyRdbHeader } from "../../cluster/versions/version-compatibility.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
 import { hasRelaxedRdbCheck, type NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";

@@ -18,11 +18,11 @@ import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
 import type { Lease } from "../../state/cluster-store.ts";
-import { formatSwitchoverSchedule } from "../../cluster/switchover-schedule.ts";
+import { formatSwitchoverSchedule } from "../../cluster/failover/switchover-schedule.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../state/state-records.ts";
 import { cancelSchedule } from "../failover/switchover/schedule-record.ts";
 import { nullIfDamaged } from "../../engine/damaged-records.ts";
-import { assertFileMatchesCluster } from "../../cluster/protections.ts";
+import { assertFileMatchesCluster } from "../../cluster/changes/protections.ts";
 import { readExistingCluster } from "./existing-cluster.ts";
 
 export interface DownResult {

@@ -1,20 +1,20 @@
 import { UsageError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
-import { describeDurabilityLoss } from "../../cluster/durability-change.ts";
+import { describeDurabilityLoss } from "../../cluster/changes/durability-change.ts";
 import {
   describeEviction,
   listPendingMemoryChanges,
   selectLargestMaster,
   type MasterMemory,
-} from "../../cluster/memory-change.ts";
-import { describeModuleRemoval } from "../../cluster/module-change.ts";
-import { describeBackupLoss } from "../../cluster/protections.ts";
+} from "../../cluster/changes/memory-change.ts";
+import { describeModuleRemoval } from "../../cluster/changes/module-change.ts";
+import { describeBackupLoss } from "../../cluster/changes/protections.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { loadContextForRunningNodes, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { toMasterMemory } from "../../cluster/redis-status.ts";
+import { toMasterMemory } from "../../cluster/status/redis-status.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { assertDefaultsUnchanged } from "../../engine/actions/changed-defaults.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import { getMasterKeyCounts, planFlush } from "./flush-all.ts";
 
 describe("flush planning", () => {

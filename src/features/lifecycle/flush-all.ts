@@ -1,4 +1,4 @@
-import { createEmptyKeyCountBaseline } from "../../cluster/key-count-drop.ts";
+import { createEmptyKeyCountBaseline } from "../../cluster/recovery/key-count-drop.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { NodeId } from "../../config/topology.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster, createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster, createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { createStopStep, planAuxServiceRestart } from "../../engine/common-steps.ts";
 import type { Impact } from "../../engine/operation.ts";

@@ -1,11 +1,11 @@
-import { checkPreconditions } from "../../cluster/check-preconditions.ts";
+import { checkPreconditions } from "../../cluster/preconditions/check-preconditions.ts";
 import {
   isConnectedReplica,
   findReachableMaster,
   createSnapshotWithTopology,
 } from "../../cluster/cluster-view.ts";
-import { selectSwitchoverTarget } from "../../cluster/failover-candidates.ts";
-import { describeMasterStopImpact, findFailoverBlocker } from "../../cluster/failover-readiness.ts";
+import { selectSwitchoverTarget } from "../../cluster/failover/failover-candidates.ts";
+import { describeMasterStopImpact, findFailoverBlocker } from "../../cluster/failover/failover-readiness.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { isProxyServiceId } from "../../config/settings/proxy-settings.ts";
 import { isPersistenceDisabled, type NodeId, type Topology } from "../../config/topology.ts";

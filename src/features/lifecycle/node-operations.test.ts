@@ -1,11 +1,11 @@
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import { createFakeLease } from "../../../test/support/fake-lease.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createFakeLease } from "../../../test/support/fakes/fake-lease.ts";
 import { createContext } from "../../engine/context.ts";
 import { startNode } from "./node-operations.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
 
 it("checks a forced master start under the lease, after supervisor repairs that may have restored the master", async () => {
   const { topology } = createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(1);

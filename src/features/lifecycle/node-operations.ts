@@ -1,4 +1,4 @@
-import { describeMasterStopImpact } from "../../cluster/failover-readiness.ts";
+import { describeMasterStopImpact } from "../../cluster/failover/failover-readiness.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { listScriptProblems } from "../../cluster/checks/node-script-checks.ts";
-import { listStoppedScripts, type ScriptHeartbeat } from "../../cluster/node-scripts.ts";
+import { listStoppedScripts, type ScriptHeartbeat } from "../../cluster/status/node-scripts.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";

@@ -1,5 +1,5 @@
 import { findRedisNodeIdAt, hasMaster } from "../../cluster/cluster-view.ts";
-import { getRequiredFailoverVotes } from "../../cluster/failover-readiness.ts";
+import { getRequiredFailoverVotes } from "../../cluster/failover/failover-readiness.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 

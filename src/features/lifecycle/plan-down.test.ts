@@ -3,7 +3,7 @@ import {
   createClusterBuilder,
   createAuxServiceStatus,
   buildDefaultCluster,
-} from "../../../test/support/cluster-builder.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import { describeRetainedData, planDown } from "./plan-down.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import type { Step } from "../../engine/steps.ts";

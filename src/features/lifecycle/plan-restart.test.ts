@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { computeRestartOrder } from "./plan-restart.ts";
 
 it("restarts the Sentinels first, then the replicas by descending lag, and the master last", () => {

@@ -1,4 +1,4 @@
-import { findStrandedReplicas } from "../../cluster/server-build.ts";
+import { findStrandedReplicas } from "../../cluster/versions/server-build.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { listReplicaDowntimeRisks } from "./plan-reinit.ts";

@@ -4,7 +4,7 @@ import {
   createClusterBuilder,
   createAuxServiceStatus,
   buildDefaultCluster,
-} from "../../../test/support/cluster-builder.ts";
+} from "../../../test/support/fixtures/cluster-builder.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
 import type { Topology } from "../../config/topology.ts";

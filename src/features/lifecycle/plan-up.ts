@@ -1,4 +1,4 @@
-import { isExternalMaster } from "../../cluster/external-master.ts";
+import { isExternalMaster } from "../../cluster/status/external-master.ts";
 import type { Address, AuxServiceStatus, NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";

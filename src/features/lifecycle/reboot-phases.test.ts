@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { mapNodes } from "../../config/topology.ts";
 import { planRollingReboot } from "./plan-reboot.ts";
 import { findRebootBlocker } from "./reboot-phases.ts";

@@ -1,5 +1,5 @@
-import { checkPreconditions } from "../../cluster/check-preconditions.ts";
-import { listConvergenceIssues } from "../../cluster/convergence.ts";
+import { checkPreconditions } from "../../cluster/preconditions/check-preconditions.ts";
+import { listConvergenceIssues } from "../../cluster/availability/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import { needsIntervention } from "./restart.ts";
 
 test("needs no intervention for a slow Sentinel or a node that the supervisor will restart", () => {

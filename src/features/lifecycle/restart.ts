@@ -1,6 +1,6 @@
-import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditions.ts";
-import { checkPreconditions } from "../../cluster/check-preconditions.ts";
-import { listConvergenceIssues, listNodeConvergenceIssues } from "../../cluster/convergence.ts";
+import { getSwitchoverReadyTimeoutMs } from "../../cluster/preconditions/switchover-preconditions.ts";
+import { checkPreconditions } from "../../cluster/preconditions/check-preconditions.ts";
+import { listConvergenceIssues, listNodeConvergenceIssues } from "../../cluster/availability/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import {
   getReportedMasterIdOrAddress,
@@ -39,7 +39,7 @@ import {
 import { assertClusterCanRestart, bringClusterUp, listRunningNodes } from "./up.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
-import { checkNoReplicaDiverged } from "../../cluster/divergence.ts";
+import { checkNoReplicaDiverged } from "../../cluster/failover/divergence.ts";
 
 export interface RestartRequest {
   /** The node to restart, or null for the entire cluster. */

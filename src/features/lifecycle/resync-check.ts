@@ -4,7 +4,7 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
 import { isArchiveLate } from "../../cluster/checks/backup-checks.ts";
-import { adaptRemedy } from "../../cluster/adapt-remedy.ts";
+import { adaptRemedy } from "../../cluster/advice/adapt-remedy.ts";
 import { findReachableMaster } from "../../cluster/cluster-view.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, RedisNode, RuntimeKind, Topology } from "../../config/topology.ts";

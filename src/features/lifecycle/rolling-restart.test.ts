@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { catchUpArchive, findRestartedPromotableReplica } from "./rolling-restart.ts";
 

@@ -1,14 +1,14 @@
 import { pollUntil } from "../../base/clock.ts";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { formatDuration } from "../../base/units.ts";
-import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditions.ts";
-import { findStrandedReplicas } from "../../cluster/server-build.ts";
+import { getSwitchoverReadyTimeoutMs } from "../../cluster/preconditions/switchover-preconditions.ts";
+import { findStrandedReplicas } from "../../cluster/versions/server-build.ts";
 import {
   findConvergenceIssues,
   isIssueAbout,
   listConvergenceIssues,
   listNodeConvergenceIssues,
-} from "../../cluster/convergence.ts";
+} from "../../cluster/availability/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import type { Advice } from "../../base/remedy.ts";
@@ -27,8 +27,8 @@ import { prepareSwitchover, switchover } from "../failover/switchover/switchover
 import { recordProgress } from "../../engine/operation-progress.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
-import { checkNoReplicaDiverged } from "../../cluster/divergence.ts";
-import { ResyncLoopDetector } from "../../cluster/resync-loop.ts";
+import { checkNoReplicaDiverged } from "../../cluster/failover/divergence.ts";
+import { ResyncLoopDetector } from "../../cluster/failover/resync-loop.ts";
 
 interface RollingRestartOptions {
   /**

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import { hasDeadReplicaLink, listSentinelsWithRemovedHosts } from "./stale-entries.ts";
 
 const DEAD_REPLICA = { flags: ["slave", "s_down"], linkUp: false };

@@ -1,6 +1,6 @@
-import { checkPreconditions } from "../../cluster/check-preconditions.ts";
+import { checkPreconditions } from "../../cluster/preconditions/check-preconditions.ts";
 import { findReachableMaster } from "../../cluster/cluster-view.ts";
-import { listForeignReplicas, listStaleSentinelEntries } from "../../cluster/sentinel-entries.ts";
+import { listForeignReplicas, listStaleSentinelEntries } from "../../cluster/failover/sentinel-entries.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";

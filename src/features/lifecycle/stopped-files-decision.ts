@@ -1,7 +1,10 @@
 import { createRefusalError, type VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
-import { describeLaterPosition, type LaterPosition } from "../../cluster/reverted-master-decision.ts";
+import {
+  describeLaterPosition,
+  type LaterPosition,
+} from "../../cluster/failover/reverted-master-decision.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { FilePosition, StoppedFiles } from "../../state/stop-record.ts";
 

@@ -3,7 +3,7 @@ import {
   findLaterPositions,
   isOrdinaryLoss,
   type LaterPosition,
-} from "../../cluster/reverted-master-decision.ts";
+} from "../../cluster/failover/reverted-master-decision.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { findNodeByAddress, type NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import type { Step } from "../../engine/steps.ts";
 import { renderUpSummary } from "./up-command.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";

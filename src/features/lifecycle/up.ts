@@ -1,6 +1,6 @@
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
-import { toStatusJson, type StatusJson } from "../../cluster/status-json.ts";
+import { toStatusJson, type StatusJson } from "../../cluster/status/status-json.ts";
 import { probeAvailability } from "../../engine/probe-availability.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import {

@@ -1,10 +1,10 @@
 import { basename } from "node:path";
 import { Readable } from "node:stream";
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
-import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
+import type { SafetyCopyLabel } from "../../cluster/recovery/safety-copy.ts";
 import type { StoredSafetyCopy } from "../../data/copies/stored-copies.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";

@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { Context } from "../../engine/context.ts";
 import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 import { updateFailoverLog } from "../../state/failover-log.ts";

@@ -1,6 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import { listScriptProblems } from "../../cluster/checks/node-script-checks.ts";
-import { findEventOfCopy } from "../../cluster/safety-copy.ts";
+import { findEventOfCopy } from "../../cluster/recovery/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { withTaskLock, type Context } from "../../engine/context.ts";

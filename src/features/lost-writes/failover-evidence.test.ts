@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import { readFailoverLog, recordAssignedEpoch, recordLosslessSwitchover } from "../../state/failover-log.ts";
 import { addMasterChange, addResyncEvidence } from "./failover-evidence.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
+import type { SafetyCopyLabel } from "../../cluster/recovery/safety-copy.ts";
 import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 import type { LostWrites } from "../../state/lost-writes-store.ts";
 import { decideLoss, type LossEvidence } from "./loss-decision.ts";

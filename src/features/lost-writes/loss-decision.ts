@@ -1,7 +1,11 @@
 import prettyBytes from "pretty-bytes";
 import { formatUtcTime, pluralize } from "../../base/units.ts";
 import type { Incident } from "../../cluster/incident.ts";
-import { findCopyEvidence, findEventOfCopy, type AssessedSafetyCopy } from "../../cluster/safety-copy.ts";
+import {
+  findCopyEvidence,
+  findEventOfCopy,
+  type AssessedSafetyCopy,
+} from "../../cluster/recovery/safety-copy.ts";
 import type { FailoverEntry } from "../../state/failover-entries.ts";
 import type { LostWrites } from "../../state/lost-writes-store.ts";
 import { describeFailover, describeLostWrites, formatLostWriteAmount } from "./describe-losses.ts";

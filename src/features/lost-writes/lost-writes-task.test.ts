@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { Context } from "../../engine/context.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import { readFailoverLog, updateFailoverLog } from "../../state/failover-log.ts";

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import { DAY_MS } from "../../base/units.ts";
 import type { Context } from "../../engine/context.ts";
 import { LocalNodeDataFileManager } from "../../runtimes/local/local-data.ts";

@@ -1,7 +1,7 @@
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
-import { countKeys } from "../../cluster/data-choice.ts";
+import { countKeys } from "../../cluster/failover/data-choice.ts";
 import { listOpenIncidents } from "../../cluster/incident.ts";
-import { assessSafetyCopy, type AssessedSafetyCopy } from "../../cluster/safety-copy.ts";
+import { assessSafetyCopy, type AssessedSafetyCopy } from "../../cluster/recovery/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { listSafetyCopies } from "../../data/copies/stored-copies.ts";

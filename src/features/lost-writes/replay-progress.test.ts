@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { Context } from "../../engine/context.ts";
 import { readKeyDigests, saveKeyDigests, type LostWrites } from "../../state/lost-writes-store.ts";
 import { BEING_REPLAYED, readReplayStates, saveReplayStates } from "./replay-progress.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { readFailoverLog } from "../../state/failover-log.ts";

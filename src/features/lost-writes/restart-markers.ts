@@ -4,7 +4,7 @@ import {
   findLaterPositions,
   isSameHistory,
   type NodePositions,
-} from "../../cluster/reverted-master-decision.ts";
+} from "../../cluster/failover/reverted-master-decision.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { readNodePositions } from "../../engine/node-positions.ts";

@@ -1,7 +1,7 @@
 import { describeError } from "../../base/errors.ts";
 import { advise, setting } from "../../base/remedy.ts";
 import { formatDuration, formatSeconds, pluralize } from "../../base/units.ts";
-import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
+import type { SafetyCopyLabel } from "../../cluster/recovery/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";

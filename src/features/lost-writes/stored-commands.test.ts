@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, it } from "vitest";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { getLostCommandsBlob } from "../../state/lost-writes-store.ts";
 import { AofScanner } from "../../data/commands/aof-scanner.ts";

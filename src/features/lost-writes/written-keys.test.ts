@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createCommandTable } from "../../../test/support/command-table.ts";
+import { createCommandTable } from "../../../test/support/fixtures/command-table.ts";
 import { findAffectedKeys, findKeysIfReplayable } from "./written-keys.ts";
 
 const table = createCommandTable();

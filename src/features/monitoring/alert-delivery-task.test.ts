@@ -2,8 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster, createAuxServiceStatus } from "../../../test/support/cluster-builder.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import {
+  buildDefaultCluster,
+  createAuxServiceStatus,
+} from "../../../test/support/fixtures/cluster-builder.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { createLocalRuntime } from "../../runtimes/local/local-runtime.ts";
 import { AlertDeliveryFailureMonitor } from "./alert-delivery-task.ts";

@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { AlertDeliveryFailures } from "../../cluster/maintenance-status.ts";
+import type { AlertDeliveryFailures } from "../../cluster/status/maintenance-status.ts";
 import { AlertmanagerApi, type NotificationCountersByKind } from "./alertmanager-api.ts";
 import { findFailingAlertChannelKinds } from "./alert-deliveries.ts";
 import { findAlertNotificationFailures } from "../../runtimes/shared/logs/notification-failures.ts";

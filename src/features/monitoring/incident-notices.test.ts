@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { Incident } from "../../cluster/incident.ts";
 import { SupervisorMetrics } from "./supervisor-metrics.ts";
 

@@ -1,12 +1,16 @@
 import type { Gauge } from "prom-client";
-import { findMemoryCulprits, formatRoughly, labelMemoryCulprit } from "../../cluster/memory-culprits.ts";
+import {
+  findMemoryCulprits,
+  formatRoughly,
+  labelMemoryCulprit,
+} from "../../cluster/resources/memory-culprits.ts";
 import {
   forecastMsUntilFull,
   getMasterMemory,
   isNearlyFull,
   mayNameMissingKeys,
   splitMemory,
-} from "../../cluster/memory-usage.ts";
+} from "../../cluster/resources/memory-usage.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 
 export type CreateGauge = <L extends string>(

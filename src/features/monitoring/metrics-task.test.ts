@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { reserveTestPorts } from "../../../test/support/live-cluster.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { startPrometheusMetricsPublisher } from "./metrics-task.ts";
-import { runTasks } from "../../../test/support/supervisor-tasks.ts";
+import { runTasks } from "../../../test/support/fakes/supervisor-tasks.ts";
 
 const parseTestTopology = (text: string) =>
   parseTopology(text, "/nowhere/vedette.yaml", "vedette.yaml").topology;

@@ -7,7 +7,7 @@ import * as z from "zod";
 import { getErrorCode, describeError } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
-import { isLeadSupervisor } from "../../cluster/lead-supervisor.ts";
+import { isLeadSupervisor } from "../../cluster/status/lead-supervisor.ts";
 import { listMetricsBindAddresses, MONITORING_HOST } from "../../config/aux-services.ts";
 import { isInSubnet } from "../../config/docker-subnet.ts";
 import { isLoopback, isWildcardAddress } from "../../config/names-and-addresses.ts";

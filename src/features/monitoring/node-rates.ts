@@ -1,4 +1,4 @@
-import { queryNodeBatch } from "../../cluster/batch-query.ts";
+import { queryNodeBatch } from "../../cluster/status/batch-query.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
 import { CENSUS_MARKER } from "../../render/monitoring/census-commands.ts";

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, it } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { Context } from "../../engine/context.ts";
 import { PrometheusApi, requirePrometheus } from "./prometheus-api.ts";

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { reserveTestPorts } from "../../../test/support/live-cluster.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { startPrometheusMetricsPublisher } from "./metrics-task.ts";
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { ObservingContext } from "../../engine/context.ts";
 import { createSlowLogMetricsTask } from "./slowlog-metrics-task.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster, buildStandbyCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster, buildStandbyCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { SupervisorMetrics } from "./supervisor-metrics.ts";
 
 it("exports a standby's lag from its first observation until its promotion", async () => {

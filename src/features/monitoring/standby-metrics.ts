@@ -1,6 +1,6 @@
 import type { Gauge } from "prom-client";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { isSourceArchiving } from "../../cluster/standby-status.ts";
+import { isSourceArchiving } from "../../cluster/standby/standby-status.ts";
 import type { CreateGauge } from "./memory-metrics.ts";
 
 /**

@@ -1,7 +1,11 @@
 import { setImmediate } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
-import { connectRawClients, countOpenClients, formatGetRequest } from "../../../test/support/http-flood.ts";
-import { buildDefaultCluster, createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import {
+  connectRawClients,
+  countOpenClients,
+  formatGetRequest,
+} from "../../../test/support/attacks/http-flood.ts";
+import { buildDefaultCluster, createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { MetricsServer } from "./metrics-task.ts";
 import { findLastMasterChange, SupervisorMetrics } from "./supervisor-metrics.ts";

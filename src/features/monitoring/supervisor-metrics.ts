@@ -1,15 +1,15 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import { getChainExpiry } from "../../certificates/certificate-expiry.ts";
-import { areEndpointsAvailable } from "../../cluster/endpoint-availability.ts";
-import type { Availability } from "../../cluster/availability.ts";
+import { areEndpointsAvailable } from "../../cluster/availability/endpoint-availability.ts";
+import type { Availability } from "../../cluster/availability/availability.ts";
 import type { Finding } from "../../cluster/finding.ts";
-import { hasNoFreeSlot, listLargestGroups } from "../../cluster/client-limits.ts";
-import { findLoadCulprit, getLikelyClients, LOAD_CAUSES } from "../../cluster/load-causes.ts";
+import { hasNoFreeSlot, listLargestGroups } from "../../cluster/resources/client-limits.ts";
+import { findLoadCulprit, getLikelyClients, LOAD_CAUSES } from "../../cluster/resources/load-causes.ts";
 import {
   getCurrentActivity,
   toClientLabel,
   type ActivityReport,
-} from "../../cluster/node-activity-report.ts";
+} from "../../cluster/resources/node-activity-report.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { getDesiredRunStates } from "../../cluster/cluster-view.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { createActivityReport } from "../../../test/support/activity-fixtures.ts";
-import { buildDefaultCluster, FIXTURE_NOW } from "../../../test/support/cluster-builder.ts";
+import { createActivityReport } from "../../../test/support/fixtures/activity-fixtures.ts";
+import { buildDefaultCluster, FIXTURE_NOW } from "../../../test/support/fixtures/cluster-builder.ts";
 import {
   createCensus,
   createKeyGroup,
   createLargeKey,
   withMemoryUsage,
-} from "../../../test/support/memory-fixtures.ts";
+} from "../../../test/support/fixtures/memory-fixtures.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
 import { buildMemoryReport, describeCensus } from "./memory/memory-report.ts";
 import { renderTop } from "./render-top.ts";

@@ -1,7 +1,7 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { formatCount } from "../../cluster/memory-culprits.ts";
-import { forecastMsUntilFull, getMasterMemory, getNodeMemory } from "../../cluster/memory-usage.ts";
+import { formatCount } from "../../cluster/resources/memory-culprits.ts";
+import { forecastMsUntilFull, getMasterMemory, getNodeMemory } from "../../cluster/resources/memory-usage.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { requireNode, withIdleTimeout, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";

@@ -1,7 +1,7 @@
 import type { JsonHeader } from "../../base/json-header.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { describeMissingMaster } from "../../cluster/cluster-view.ts";
-import type { ActivityReport } from "../../cluster/node-activity-report.ts";
+import type { ActivityReport } from "../../cluster/resources/node-activity-report.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { ObservingContext } from "../../engine/context.ts";

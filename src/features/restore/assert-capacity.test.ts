@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createFakeRuntime } from "../../../test/support/fakes/fake-runtime.ts";
 import { createContext } from "../../engine/context.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { assertDataSetFits } from "./assert-capacity.ts";

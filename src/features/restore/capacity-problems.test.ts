@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import { getRequiredDatabaseCount } from "../../data/scratch/load-settings.ts";
 import { findCapacityProblems } from "./capacity-problems.ts";
 import { parseTopology } from "../../config/load-topology.ts";

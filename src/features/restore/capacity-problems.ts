@@ -5,7 +5,7 @@ import type { DataDiskUsage } from "../../runtimes/interface/node-data.ts";
 import { getDirectiveValue, getMaxMemory, type NodeId, type RedisNode } from "../../config/topology.ts";
 import { getDatabaseCount } from "../../data/scratch/load-settings.ts";
 import { parseSize } from "../../base/units.ts";
-import { getMemorySettings } from "../../cluster/eviction.ts";
+import { getMemorySettings } from "../../cluster/resources/eviction.ts";
 
 /**
  * Memory needed per node, as a multiple of the loaded data size. The margin covers copy-on-write during saves

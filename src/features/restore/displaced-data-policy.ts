@@ -1,6 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import { formatList } from "../../cluster/cluster-view.ts";
-import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
+import type { SafetyCopyLabel } from "../../cluster/recovery/safety-copy.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { DataDiskUsage, FileSizes } from "../../runtimes/interface/node-data.ts";
 import type { PreviousData, RestoreRecord, RolledBackData } from "../../state/restore-record.ts";

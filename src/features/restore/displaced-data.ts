@@ -1,6 +1,6 @@
 import { basename } from "node:path/posix";
 import { VedetteError } from "../../base/errors.ts";
-import { SAFETY_COPY_KEEP_MS } from "../../cluster/safety-copy.ts";
+import { SAFETY_COPY_KEEP_MS } from "../../cluster/recovery/safety-copy.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { formatReplacedDataLabel, identifyCopy } from "../../data/copies/stored-copies.ts";

@@ -48,7 +48,7 @@ import {
   selectAofCommandRenames,
   SCRATCH_DATABASE_COUNT,
 } from "../../data/scratch/load-settings.ts";
-import { REPLACED_VALUES_ID_PATTERN } from "../../cluster/safety-copy-id.ts";
+import { REPLACED_VALUES_ID_PATTERN } from "../../cluster/recovery/safety-copy-id.ts";
 import { fetchReplacedValues } from "../../data/keys/replaced-values.ts";
 import { findSourceBackup } from "./open-source-backups.ts";
 import { isRestorePath, type FetchedRdb, type RestoreSourceRequest } from "./restore-source.ts";

@@ -1,6 +1,6 @@
-import { createEmptyKeyCountBaseline } from "../../cluster/key-count-drop.ts";
+import { createEmptyKeyCountBaseline } from "../../cluster/recovery/key-count-drop.ts";
 import { findReachableMaster } from "../../cluster/cluster-view.ts";
-import { SAFETY_COPY_KEEP_MS } from "../../cluster/safety-copy.ts";
+import { SAFETY_COPY_KEEP_MS } from "../../cluster/recovery/safety-copy.ts";
 import { DAY_MS } from "../../base/units.ts";
 import { createRefusalError, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";

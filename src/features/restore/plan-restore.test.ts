@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
 import { describeStep } from "../../engine/steps.ts";
 import { parseRedisConf } from "../../config/conf-parser.ts";

@@ -2,7 +2,7 @@ import { appendFile, rename, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, joinAdvice, vedette } from "../../base/remedy.ts";
-import type { Release } from "../../cluster/version-compatibility.ts";
+import type { Release } from "../../cluster/versions/version-compatibility.ts";
 import { detectInstalledServerBuild } from "../../engine/installed-server.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getMemoryInfo } from "../../redis/info.ts";

@@ -1,6 +1,6 @@
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { findReachableMaster } from "../../cluster/cluster-view.ts";
-import { createEmptyKeyCountBaseline, detectKeyCountDrop } from "../../cluster/key-count-drop.ts";
+import { createEmptyKeyCountBaseline, detectKeyCountDrop } from "../../cluster/recovery/key-count-drop.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../../config/topology.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../engine/context.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { createEmptyKeyCountBaseline } from "../../cluster/key-count-drop.ts";
+import { createEmptyKeyCountBaseline } from "../../cluster/recovery/key-count-drop.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
+import type { KeyCountBaseline } from "../../cluster/status/maintenance-status.ts";
 import { describeError, createRefusalError, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { getKeyspaceInfo } from "../../redis/info.ts";

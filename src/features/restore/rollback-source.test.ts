@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { vedette } from "../../base/remedy.ts";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { FileSizes } from "../../runtimes/interface/node-data.ts";
 import { listCurrentNodes } from "./previous-data.ts";
 import { chooseRollbackSource } from "./rollback-source.ts";

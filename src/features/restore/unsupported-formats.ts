@@ -1,7 +1,7 @@
 import { createReadStream } from "node:fs";
 import { text } from "node:stream/consumers";
 import { createRefusalError } from "../../base/errors.ts";
-import { isRedisOnlyRdbHeader, type Release } from "../../cluster/version-compatibility.ts";
+import { isRedisOnlyRdbHeader, type Release } from "../../cluster/versions/version-compatibility.ts";
 import { DataLoadRejectedError, OTHER_SERVER_ADVICE } from "../../data/scratch/scratch-server.ts";
 import { SINGLE_FILE_AOF_ADVICE } from "../../data/scratch/rdb-integrity.ts";
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { AssessedSafetyCopy } from "../../cluster/safety-copy.ts";
+import type { AssessedSafetyCopy } from "../../cluster/recovery/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { appendHistory, type Context } from "../../engine/context.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { CertificateChain } from "../../certificates/certificate-expiry.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";

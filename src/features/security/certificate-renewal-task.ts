@@ -9,7 +9,7 @@ import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
-import type { CertificateRenewalStatus } from "../../cluster/maintenance-status.ts";
+import type { CertificateRenewalStatus } from "../../cluster/status/maintenance-status.ts";
 import { CERTIFICATE_RENEWAL_RECORD } from "../../state/state-records.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import { listResumeBlockers } from "./end-sessions.ts";
 

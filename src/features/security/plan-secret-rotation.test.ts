@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createAuxServiceStatus } from "../../../test/support/cluster-builder.ts";
+import { createAuxServiceStatus } from "../../../test/support/fixtures/cluster-builder.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import {
   planSecretConsumerRestart,
@@ -9,7 +9,7 @@ import {
   planUseNewPasswords,
 } from "./plan-secret-rotation.ts";
 import type { Step } from "../../engine/steps.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 
 const { topology } = parseTopology("security: { auth: acl }", "/srv/vedette.yaml", "vedette.yaml");
 const NODES = [...topology.redis.nodes, ...topology.sentinel.nodes].map(({ id }) => id);

@@ -1,5 +1,5 @@
 import { describeError, findErrorInChain } from "../../base/errors.ts";
-import type { StandbyProblemKind } from "../../cluster/standby-status.ts";
+import type { StandbyProblemKind } from "../../cluster/standby/standby-status.ts";
 import { WrongAgeKeyError } from "../../data/store/encoding/backup-encoding.ts";
 import { isStoreError } from "../../data/store/backup-store.ts";
 import { DamagedBackupError } from "../../data/store/checked-download.ts";

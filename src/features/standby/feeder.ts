@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Address } from "../../cluster/snapshot.ts";
-import { PARKED_ADDRESS, type StandbyProgress } from "../../cluster/standby-status.ts";
+import { PARKED_ADDRESS, type StandbyProgress } from "../../cluster/standby/standby-status.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import {
   requireNode,

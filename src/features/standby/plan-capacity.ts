@@ -5,7 +5,7 @@ import {
   getRdbVersion,
   LAST_SHARED_RDB_VERSION,
   type Release,
-} from "../../cluster/version-compatibility.ts";
+} from "../../cluster/versions/version-compatibility.ts";
 import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { buildStandbyCluster } from "../../../test/support/cluster-builder.ts";
+import { buildStandbyCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { canReload, selectFedNode, selectUpstream, type StandbyNode } from "./plan-feeding.ts";
 
 const at = (offset: number, replId = "old", completeUntil = offset) => ({

@@ -1,7 +1,7 @@
 // Which node is fed, where the others replicate from, and when the fed node may give up its data.
-import { getNodeSupervisor } from "../../cluster/host-status.ts";
+import { getNodeSupervisor } from "../../cluster/status/host-status.ts";
 import type { Address, RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { PARKED_ADDRESS, type StandbyPosition } from "../../cluster/standby-status.ts";
+import { PARKED_ADDRESS, type StandbyPosition } from "../../cluster/standby/standby-status.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../../config/topology.ts";
 import { isFedReplicationId } from "./replication-id.ts";
 

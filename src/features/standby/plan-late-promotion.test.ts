@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { PARKED_STATUS } from "../../../test/support/cluster-builder.ts";
-import { buildHostsSnapshot } from "../../../test/support/hosts-snapshot.ts";
+import { PARKED_STATUS } from "../../../test/support/fixtures/cluster-builder.ts";
+import { buildHostsSnapshot } from "../../../test/support/fixtures/hosts-snapshot.ts";
 import type { RedisStatus, SentinelStatus } from "../../cluster/snapshot.ts";
 import { planLatePromotion } from "./plan-promotion.ts";
 

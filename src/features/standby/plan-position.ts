@@ -1,5 +1,5 @@
 // Where a node's data is in the source's archive, and which chain it must follow.
-import type { SourceArchiveEnd, StandbyProgress } from "../../cluster/standby-status.ts";
+import type { SourceArchiveEnd, StandbyProgress } from "../../cluster/standby/standby-status.ts";
 import {
   getCommandBytes,
   listChainRanges,

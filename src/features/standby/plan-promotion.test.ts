@@ -1,6 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { buildStandbyCluster, FIXTURE_NOW, PARKED_STATUS } from "../../../test/support/cluster-builder.ts";
-import { buildHostsSnapshot } from "../../../test/support/hosts-snapshot.ts";
+import {
+  buildStandbyCluster,
+  FIXTURE_NOW,
+  PARKED_STATUS,
+} from "../../../test/support/fixtures/cluster-builder.ts";
+import { buildHostsSnapshot } from "../../../test/support/fixtures/hosts-snapshot.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import type { ClusterOnDiskState, SentinelOnDiskState } from "../../runtimes/interface/node-records.ts";
 import {

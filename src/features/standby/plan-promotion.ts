@@ -1,9 +1,9 @@
 import { createRefusalError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatDuration, formatUtcTime } from "../../base/units.ts";
-import { hasDiverged } from "../../cluster/divergence.ts";
+import { hasDiverged } from "../../cluster/failover/divergence.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { describeMemoryShortage, MEMORY_SHORTAGE_ADVICE } from "../../cluster/standby-memory.ts";
+import { describeMemoryShortage, MEMORY_SHORTAGE_ADVICE } from "../../cluster/standby/standby-memory.ts";
 import {
   getSilenceLimitMs,
   isStillArchiving,
@@ -12,7 +12,7 @@ import {
   type StandbyPosition,
   type StandbyProgress,
   type StandbyRecord,
-} from "../../cluster/standby-status.ts";
+} from "../../cluster/standby/standby-status.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { createStopStep, SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import type { Step } from "../../engine/steps.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildStandbyCluster } from "../../../test/support/cluster-builder.ts";
-import type { StandbyRecord } from "../../cluster/standby-status.ts";
+import { buildStandbyCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import type { StandbyRecord } from "../../cluster/standby/standby-status.ts";
 import type { Step } from "../../engine/steps.ts";
 import { planStandbyStart, selectUpMode } from "./plan-standby-up.ts";
 

@@ -1,6 +1,6 @@
 import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
-import type { StandbyRecord } from "../../cluster/standby-status.ts";
+import type { StandbyRecord } from "../../cluster/standby/standby-status.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { ConfirmationPrompt } from "../../engine/operation.ts";
 import type { Step, StepKind } from "../../engine/steps.ts";

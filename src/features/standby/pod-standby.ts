@@ -3,7 +3,7 @@ import { pollLastValue } from "../../base/clock.ts";
 import { createRefusalError, describeError, UsageError } from "../../base/errors.ts";
 import { advise, APPLY_CONFIG, setting, vedette } from "../../base/remedy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { StandbyRecord } from "../../cluster/standby-status.ts";
+import type { StandbyRecord } from "../../cluster/standby/standby-status.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Operation } from "../../engine/operation.ts";

@@ -4,7 +4,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
 import { describeCompleteness, describeDifferingCredentials } from "../../cluster/checks/standby-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { SourceArchiveEnd, StandbyRecord } from "../../cluster/standby-status.ts";
+import type { SourceArchiveEnd, StandbyRecord } from "../../cluster/standby/standby-status.ts";
 import { getBackupStoreLocation, type NodeId } from "../../config/topology.ts";
 import { appendHistory, withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -30,7 +30,7 @@ import {
 } from "./plan-promotion.ts";
 import { openSourceStore, SourceArchive } from "./source-archive.ts";
 import { standbyExecutors, waitForFeeder } from "./standby-executors.ts";
-import type { TakeoverClaim } from "../../cluster/takeover-status.ts";
+import type { TakeoverClaim } from "../../cluster/recovery/takeover-status.ts";
 import { announceClaim, claimDataSet } from "../../data/archive/takeover/take-over.ts";
 import { readTakeovers, selectRunningSuccessors } from "../../data/archive/takeover/takeover-store.ts";
 

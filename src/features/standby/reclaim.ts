@@ -1,4 +1,4 @@
-import { describeTakeover, type Takeover } from "../../cluster/takeover-status.ts";
+import { describeTakeover, type Takeover } from "../../cluster/recovery/takeover-status.ts";
 import { getBackupStoreLocation, type NodeId } from "../../config/topology.ts";
 import { appendHistory, withLease } from "../../engine/context.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";

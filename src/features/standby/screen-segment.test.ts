@@ -2,7 +2,7 @@ import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { createCommandTable } from "../../../test/support/command-table.ts";
+import { createCommandTable } from "../../../test/support/fixtures/command-table.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { screenSegment } from "./screen-segment.ts";
 

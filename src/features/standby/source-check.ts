@@ -2,7 +2,7 @@
 import { createRefusalError, type VedetteError } from "../../base/errors.ts";
 import { advise, setting, type Advice } from "../../base/remedy.ts";
 import { STANDBY_PROBLEM_ADVICE } from "../../cluster/checks/standby-checks.ts";
-import type { StandbyProblemKind } from "../../cluster/standby-status.ts";
+import type { StandbyProblemKind } from "../../cluster/standby/standby-status.ts";
 import type { Topology } from "../../config/topology.ts";
 import { readAgeIdentities } from "../../data/store/encoding/backup-encoding.ts";
 import type { BackupStore } from "../../data/store/backup-store.ts";

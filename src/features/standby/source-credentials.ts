@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { describeError } from "../../base/errors.ts";
 import { parseCertificates } from "../../certificates/certificate-chain.ts";
 import { formatList } from "../../cluster/cluster-view.ts";
-import type { StandbyProgress } from "../../cluster/standby-status.ts";
+import type { StandbyProgress } from "../../cluster/standby/standby-status.ts";
 import { getTlsFiles, listPasswordNames } from "../../config/settings/security-settings.ts";
 import type { Context } from "../../engine/context.ts";
 import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";

@@ -2,7 +2,7 @@ import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { describeCompleteness, STANDBY_PROBLEM_ADVICE } from "../../cluster/checks/standby-checks.ts";
-import type { StandbyProgress } from "../../cluster/standby-status.ts";
+import type { StandbyProgress } from "../../cluster/standby/standby-status.ts";
 import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import type { StandbyStepKind, StepExecutors } from "../../engine/step-executors.ts";
 import type { StepOf } from "../../engine/steps.ts";

@@ -1,6 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import type { Address } from "../../cluster/snapshot.ts";
-import type { Release } from "../../cluster/version-compatibility.ts";
+import type { Release } from "../../cluster/versions/version-compatibility.ts";
 import { getDirectiveValue, type RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";

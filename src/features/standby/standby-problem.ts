@@ -1,5 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
-import type { StandbyProblemKind, StandbyProgress } from "../../cluster/standby-status.ts";
+import type { StandbyProblemKind, StandbyProgress } from "../../cluster/standby/standby-status.ts";
 
 export type StandbyProblem = NonNullable<StandbyProgress["problem"]>;
 

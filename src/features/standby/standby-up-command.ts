@@ -1,7 +1,7 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { summarizeStandby } from "../../cluster/standby-summary.ts";
+import { summarizeStandby } from "../../cluster/standby/standby-summary.ts";
 import { isInSupervisorPod } from "../../config/load-topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { withLease } from "../../engine/context.ts";

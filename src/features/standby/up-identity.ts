@@ -1,4 +1,4 @@
-import type { StandbyRecord } from "../../cluster/standby-status.ts";
+import type { StandbyRecord } from "../../cluster/standby/standby-status.ts";
 import type { Context } from "../../engine/context.ts";
 import { WRITER_STAMP_RECORD } from "../../state/writer-record.ts";
 import { assertNotReplaced, findReplacement } from "../../data/archive/takeover/take-over.ts";

@@ -3,14 +3,14 @@ import { readdirSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
-import { ArchiveFixture } from "../../../test/support/archive-fixture.ts";
-import { createManifestFixture } from "../../../test/support/backup-manifest.ts";
+import { ArchiveFixture } from "../../../test/support/recovery/archive-fixture.ts";
+import { createManifestFixture } from "../../../test/support/recovery/backup-manifest.ts";
 import { createSilentIo } from "../../../test/support/cli.ts";
 import {
   createS3Settings,
   expectVedetteError,
   stubAwsCredentials,
-} from "../../../test/support/s3-fixtures.ts";
+} from "../../../test/support/recovery/s3-fixtures.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import { writeAofChainManifest } from "../../data/archive/format/chain-store.ts";
 import { openS3Store } from "../../data/store/open-store.ts";

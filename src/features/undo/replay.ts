@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
-import type { Release } from "../../cluster/version-compatibility.ts";
+import type { Release } from "../../cluster/versions/version-compatibility.ts";
 import type { AofScanner } from "../../data/commands/aof-scanner.ts";
 import type { RedisCommandTable } from "../../redis/command-table.ts";
 import { queryInfo, type RedisCommand, type RedisConnection } from "../../redis/connection.ts";

@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { formatBuildName } from "../../cluster/server-build.ts";
+import { formatBuildName } from "../../cluster/versions/server-build.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";

@@ -3,12 +3,12 @@ import {
   findStrandedReplicas,
   type ServerBuild,
   type InstalledServerBuild,
-} from "../../cluster/server-build.ts";
+} from "../../cluster/versions/server-build.ts";
 import {
   compareFeatureVersions,
   formatRelease,
   isOlderRelease,
-} from "../../cluster/version-compatibility.ts";
+} from "../../cluster/versions/version-compatibility.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError, createRefusalError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { installFakeGrafana } from "../../../test/support/fake-grafana.ts";
+import { installFakeGrafana } from "../../../test/support/fakes/fake-grafana.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { renderComposeFile } from "./compose-file.ts";
 

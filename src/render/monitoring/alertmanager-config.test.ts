@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parse } from "yaml";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { createMonitoringComposeSecrets } from "../compose/compose-monitoring.ts";
 import { renderContainerServiceFiles } from "../compose/docker-config-files.ts";
 import { hashWithBcrypt } from "./alertmanager-config.ts";

@@ -9,7 +9,7 @@ import {
   createTopology,
   PLAINTEXT_LAYOUT,
   renderConfig,
-} from "../../../test/support/haproxy-fixtures.ts";
+} from "../../../test/support/fixtures/haproxy-fixtures.ts";
 import { renderHaproxyServerStates } from "./haproxy-checks.ts";
 import { renderProxyAuth } from "./proxy-files.ts";
 

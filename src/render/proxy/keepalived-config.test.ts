@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { listProxyCertificateNames } from "../../config/certificate-names.ts";
 import { renderKeepalivedConfig } from "./keepalived-config.ts";
 import { getLocalProxyAddressesAndPaths, renderProxyFiles } from "./proxy-files.ts";

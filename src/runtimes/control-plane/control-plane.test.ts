@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { NO_SECRETS } from "../interface/credentials.ts";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { createLocalRuntime } from "../local/local-runtime.ts";
 import type { SupervisableRuntime } from "../runtime.ts";

@@ -4,7 +4,7 @@ import { systemClock, type Clock } from "../../base/clock.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import type { OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
 import { APPLY_BY_RESTART_ADVICE, UNDO_FOR_RESTORE_ADVICE } from "../../config/drift-advice.ts";
-import { RESUME_LEASE_NAME } from "../../cluster/failover-pause.ts";
+import { RESUME_LEASE_NAME } from "../../cluster/failover/failover-pause.ts";
 import { isRestoreComplete, RESTORE_RECORD } from "../../state/restore-record.ts";
 import { getTlsFiles, type TlsFiles } from "../../config/settings/security-settings.ts";
 import {

@@ -14,7 +14,7 @@ import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
 import { afterEach, expect, it, describe } from "vitest";
 import * as z from "zod";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { systemClock, type Clock } from "../../base/clock.ts";
 import type { StateRecord, Lease } from "../../state/cluster-store.ts";
 import { tryAcquireLock, isLockAcquired } from "../../state/file-locks.ts";

@@ -13,7 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import type { LogSettings } from "../../config/settings/log-settings.ts";
 import { tryAcquireLock } from "../../state/file-locks.ts";
 import { ensureLogDir } from "../../state/log-files.ts";

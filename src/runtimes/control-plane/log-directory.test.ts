@@ -18,7 +18,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import type { LogSettings } from "../../config/settings/log-settings.ts";
 import { listLogSources } from "../shared/logs/log-sources.ts";
 import { ensureLogDir, openLogFile } from "../../state/log-files.ts";

@@ -3,7 +3,7 @@ import { closeSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { openLogFile } from "../../state/log-files.ts";
 import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";

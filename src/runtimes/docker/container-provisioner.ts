@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, setting, shell, vedette } from "../../base/remedy.ts";
-import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-policy.ts";
+import { assertDefaultImageKeepsRelease } from "../../cluster/versions/default-image-policy.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import {
   findNode,
@@ -30,7 +30,7 @@ import { inspectContainer, type DockerContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { ensureImage, getImageId } from "./docker-images.ts";
 import type { ComposeProject } from "./compose-project.ts";
-import type { PortOwner } from "../../cluster/node-causes.ts";
+import type { PortOwner } from "../../cluster/advice/node-causes.ts";
 
 /** Creates missing and outdated containers through Compose. Never changes a running container. */
 export class ContainerProvisioner {

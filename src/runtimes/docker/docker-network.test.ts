@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { removeStaleNetworkResources, findNetworkRecreationBlockers } from "./docker-network.ts";
 
 /** Creates a fake engine in which the cluster's network has the given subnet and containers. */

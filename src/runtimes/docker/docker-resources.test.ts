@@ -2,7 +2,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { writeStateDirMarker } from "../../state/state-marker.ts";

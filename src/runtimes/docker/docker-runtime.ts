@@ -1,6 +1,6 @@
 import { existsSync, rmSync } from "node:fs";
 import type { NodeProcess, Progress } from "../../cluster/snapshot.ts";
-import { RESUME_LEASE_NAME } from "../../cluster/failover-pause.ts";
+import { RESUME_LEASE_NAME } from "../../cluster/failover/failover-pause.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
@@ -36,8 +36,7 @@ import type {
   BinaryRunOptions,
   RedisBinaryName,
 } from "../runtime.ts";
-import { needsCheckBeforeApply } from "../shared/node-config/working-config.ts";
-import type { WorkingConfig } from "../shared/node-config/working-config.ts";
+import { needsCheckBeforeApply, type WorkingConfig } from "../shared/node-config/working-config.ts";
 import {
   createCertificateManager,
   createEffectiveConfigReader,

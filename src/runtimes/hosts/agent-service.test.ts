@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { AgentLocks } from "./agent-locks.ts";
 import { createAgentService } from "./agent-service.ts";

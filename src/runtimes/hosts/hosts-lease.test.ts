@@ -4,7 +4,7 @@ import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
-import { InMemoryHosts } from "../../../test/support/in-memory-hosts.ts";
+import { InMemoryHosts } from "../../../test/support/fakes/in-memory-hosts.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import { readText, replaceFile } from "../../state/state-files.ts";
 import { LOCK_TTL_MS } from "./agent-locks.ts";

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { pollUntil } from "../../base/clock.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import { formatHostNames } from "../../cluster/host-status.ts";
+import { formatHostNames } from "../../cluster/status/host-status.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import type { LockRecord } from "../../state/file-locks.ts";

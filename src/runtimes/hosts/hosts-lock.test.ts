@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { InMemoryHosts } from "../../../test/support/in-memory-hosts.ts";
+import { InMemoryHosts } from "../../../test/support/fakes/in-memory-hosts.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import { LOCK_TTL_MS } from "./agent-locks.ts";

@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import { expect, it } from "vitest";
-import { InMemoryHosts } from "../../../test/support/in-memory-hosts.ts";
+import { InMemoryHosts } from "../../../test/support/fakes/in-memory-hosts.ts";
 import { NO_SECRETS } from "../interface/credentials.ts";
 import { createHostsRuntime } from "./hosts-runtime.ts";
 

@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, it } from "vitest";
-import { InMemoryHosts } from "../../../test/support/in-memory-hosts.ts";
+import { InMemoryHosts } from "../../../test/support/fakes/in-memory-hosts.ts";
 
 const NAME = "lost-writes/1.aof";
 const UNKNOWN_MESSAGE = "it may be on host c, which is unreachable or excluded";

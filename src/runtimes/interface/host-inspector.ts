@@ -1,5 +1,5 @@
 import type { ExitingProcess, FreeMemory } from "../../base/free-memory.ts";
-import type { HostFacts } from "../../cluster/diagnostic-data.ts";
+import type { HostFacts } from "../../cluster/status/diagnostic-data.ts";
 
 /** Reads what only a process on one of the cluster's hosts can see. Every PID refers to that host. */
 export interface HostInspector {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { beforeEach, describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { LocalNodeDataFileManager } from "../local/local-data.ts";
 import { createContainerShellDataMethods } from "../shared/node-data/shell-node-data.ts";

@@ -1,15 +1,15 @@
 import type { NodeProcess, Progress } from "../../cluster/snapshot.ts";
-import type { StandbyMarker } from "../../cluster/standby-status.ts";
+import type { StandbyMarker } from "../../cluster/standby/standby-status.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { ClusterOnDiskState } from "./node-records.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { EffectiveAccess } from "../shared/node-config/access-settings.ts";
-import type { PortOwner } from "../../cluster/node-causes.ts";
+import type { PortOwner } from "../../cluster/advice/node-causes.ts";
 
 // The parts of a runtime that act on nodes. Most arguments and results are JSON, so the nodes' host may be
-// remote. test/support/host-contract.ts defines the required behavior and runs it against processes and
+// remote. test/support/hosts/host-contract.ts defines the required behavior and runs it against processes and
 // containers through a JSON boundary.
 //
 // Nodes are identified by name. A returned `pid` is only for display and for detecting restarts, and may not

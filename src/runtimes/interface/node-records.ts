@@ -1,4 +1,4 @@
-import { parsePositions, type HistoryPosition } from "../../cluster/reverted-master-decision.ts";
+import { parsePositions, type HistoryPosition } from "../../cluster/failover/reverted-master-decision.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { detectOnDiskDataFormat, type OnDiskDataFormat } from "../shared/node-data/data-format.ts";
 import { findLastDataFile, type LastDataFile } from "../shared/node-data/last-data-file.ts";

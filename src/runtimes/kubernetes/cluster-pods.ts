@@ -2,7 +2,7 @@ import { text as readStreamText } from "node:stream/consumers";
 import type { ConnectionOptions } from "node:tls";
 import type { Pod, ContainerState, Service } from "kubernetes-types/core/v1.d.ts";
 import { getErrorCode } from "../../base/errors.ts";
-import type { RoleLabels } from "../../cluster/role-labels.ts";
+import type { RoleLabels } from "../../cluster/availability/role-labels.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { StatefulSet, StatefulSetList } from "kubernetes-types/apps/v1.d.ts";
-import { isSameFeatureRelease } from "../../cluster/default-image-policy.ts";
+import { isSameFeatureRelease } from "../../cluster/versions/default-image-policy.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, setting, shell, vedette, type Advice } from "../../base/remedy.ts";

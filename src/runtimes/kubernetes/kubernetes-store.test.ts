@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { Clock } from "../../base/clock.ts";
 import { PREVIOUS_BINARY_RECORD, TEST_ALERT_RECORD } from "../../state/state-records.ts";
 import { EXTERNAL_MASTER_LOGIN_RECORD } from "../../state/adoption-records.ts";

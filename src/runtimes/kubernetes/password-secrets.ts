@@ -3,7 +3,7 @@ import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Secret } from "kubernetes-types/core/v1.d.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
-import type { PasswordSecretChanges } from "../../cluster/maintenance-status.ts";
+import type { PasswordSecretChanges } from "../../cluster/status/maintenance-status.ts";
 import { ACL_USERS, type AclUser } from "../../config/acl-users.ts";
 import type { Topology } from "../../config/topology.ts";
 import {

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join, normalize } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { requireBinary } from "../control-plane/processes/binaries.ts";
 import { formatModuleList, replaceModulePaths } from "./pod-binaries.ts";
 

@@ -57,7 +57,7 @@ import {
   type RunningPeer,
 } from "./running-peers.ts";
 import { selectStandbyMarker } from "./standby-marker-decision.ts";
-import { listPendingMemoryChanges } from "../../cluster/memory-change.ts";
+import { listPendingMemoryChanges } from "../../cluster/changes/memory-change.ts";
 import {
   DATA_DIR_FEATURES,
   describeMissingFeature,

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { mapNodes } from "../../config/topology.ts";
 import { NO_CREDENTIALS, type ConnectionCredentials } from "../../redis/access.ts";
 import { NO_SECRETS, type Secrets } from "../interface/credentials.ts";

@@ -11,9 +11,9 @@ import {
   selectLargestMaster,
   type MasterMemory,
   type MemoryChange,
-} from "../../cluster/memory-change.ts";
+} from "../../cluster/changes/memory-change.ts";
 import { parseInfo } from "../../redis/info.ts";
-import { toMasterMemory } from "../../cluster/redis-status.ts";
+import { toMasterMemory } from "../../cluster/status/redis-status.ts";
 
 /**
  * Compares a starting pod's settings with the nodes that are running. A rollback or a GitOps tool can change

@@ -1,6 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import { advise, shell, vedette } from "../../base/remedy.ts";
-import { formatStandbyMarker, type StandbyRecord } from "../../cluster/standby-status.ts";
+import { formatStandbyMarker, type StandbyRecord } from "../../cluster/standby/standby-status.ts";
 
 /** What a starting pod knows about whether its cluster is a standby. */
 export interface StandbyEvidence {

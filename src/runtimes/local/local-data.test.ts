@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, mkdtempSync, renameSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, beforeEach } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
 import { computeReachedEpoch } from "../interface/node-records.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi, onTestFinished } from "vitest";
 import { NO_SECRETS } from "../interface/credentials.ts";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { tryOrNull } from "../../base/errors.ts";
 import { readText } from "../../state/state-files.ts";
 import type { Topology } from "../../config/topology.ts";

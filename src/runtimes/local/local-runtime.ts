@@ -1,6 +1,6 @@
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { NodeProcess, OperationKind, Progress } from "../../cluster/snapshot.ts";
-import { formatStandbyMarker, type StandbyMarker } from "../../cluster/standby-status.ts";
+import { formatStandbyMarker, type StandbyMarker } from "../../cluster/standby/standby-status.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";

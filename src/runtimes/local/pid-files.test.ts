@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { getOwnProcessIdentity } from "../../state/process-identity.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";

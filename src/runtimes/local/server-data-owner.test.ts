@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../test/support/fixtures/topology-text.ts";
 import { NO_SECRETS } from "../interface/credentials.ts";
 import { createLocalRuntime } from "./local-runtime.ts";
 

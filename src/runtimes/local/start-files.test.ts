@@ -3,7 +3,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
 import type { ClusterNode, Topology } from "../../config/topology.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { getLocalConnectHost } from "../../render/node-start-env.ts";

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
@@ -11,7 +11,7 @@ import { parseTopology } from "../../config/load-topology.ts";
 import { SentinelMemoryGuard } from "./sentinel-memory-guard.ts";
 import { ApplicationOverloadRecorder } from "./overload-recorder.ts";
 import { ConnectionSlotGuard } from "./connection-slot-guard.ts";
-import { runTasks } from "../../../test/support/supervisor-tasks.ts";
+import { runTasks } from "../../../test/support/fakes/supervisor-tasks.ts";
 
 const { snapshot: healthy } = buildDefaultCluster();
 

@@ -1,7 +1,7 @@
 import { OVERLOAD_REFRESH_MS, describeOverload } from "../../cluster/checks/application-load-checks.ts";
 import { hasMaster } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { OverloadEvent } from "../../cluster/maintenance-status.ts";
+import type { OverloadEvent } from "../../cluster/status/maintenance-status.ts";
 import { describeError } from "../../base/errors.ts";
 import type { ObservingContext } from "../../engine/context.ts";
 import { APPLICATION_OVERLOAD_RECORD } from "../../state/state-records.ts";

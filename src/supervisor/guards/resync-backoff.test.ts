@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import { parseLinkError } from "../../cluster/failure-cause.ts";
+import { createClusterBuilder } from "../../../test/support/fixtures/cluster-builder.ts";
+import { parseLinkError } from "../../cluster/advice/failure-cause.ts";
 import { findMasterToDelay, listFullReplicas } from "./resync-backoff.ts";
 
 const failWith = (text: string) => ({ link: "down", logErrors: { link: parseLinkError(text) } }) as const;

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fakes/fake-redis.ts";
+import { createMemoryStore } from "../../../test/support/fakes/memory-store.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
@@ -9,7 +9,7 @@ import { APPLICATION_OVERLOAD_RECORD } from "../../state/state-records.ts";
 import { getConnectTarget } from "../../config/topology.ts";
 import { RunawayScriptGuard } from "./runaway-script-guard.ts";
 import { ApplicationOverloadRecorder } from "./overload-recorder.ts";
-import { runTasks } from "../../../test/support/supervisor-tasks.ts";
+import { runTasks } from "../../../test/support/fakes/supervisor-tasks.ts";
 
 const { topology: defaults, snapshot: healthy } = buildDefaultCluster();
 const unreachable = {

@@ -3,8 +3,8 @@ import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import type { ProcessUsage } from "../../runtimes/interface/node-host.ts";
 import { StuckNodeKiller } from "./stuck-node-killer.ts";
-import { createFakeLease } from "../../../test/support/fake-lease.ts";
-import { runTasks } from "../../../test/support/supervisor-tasks.ts";
+import { createFakeLease } from "../../../test/support/fakes/fake-lease.ts";
+import { runTasks } from "../../../test/support/fakes/supervisor-tasks.ts";
 
 /** Observes a node once per second for a minute and returns the nodes that were killed. */
 async function observeForOneMinute(

@@ -1,4 +1,4 @@
-import { StandaloneServer } from "../../support/standalone-server.ts";
+import { StandaloneServer } from "../../support/servers/standalone-server.ts";
 import { findMaster } from "../../workload/cluster-access.ts";
 import { hasFinding, INITIAL_KEYS, REPLICA, runCommand, type Scenario } from "./scenario.ts";
 

@@ -1,6 +1,6 @@
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
-import type { CurrentServer } from "../../support/current-servers.ts";
+import type { CurrentServer } from "../../support/servers/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import type { Violation } from "../checker/write-rules.ts";
 import { hashText, type Trial, type TrialContext } from "../trial-results.ts";

@@ -1,6 +1,6 @@
 import type { Context } from "../../../src/engine/context.ts";
-import { LoopbackHosts } from "../../support/loopback-hosts.ts";
-import { requireSuccess } from "../../support/test-hosts.ts";
+import { LoopbackHosts } from "../../support/hosts/loopback-hosts.ts";
+import { requireSuccess } from "../../support/hosts/test-hosts.ts";
 import type { Credentials } from "../../workload/cluster-access.ts";
 import { ProcessCluster } from "./process-cluster.ts";
 

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { installFakeNextVersion } from "../../support/fake-next-version.ts";
+import { installFakeNextVersion } from "../../support/servers/fake-next-version.ts";
 import { reserveTestPorts } from "../../support/live-cluster.ts";
 import { openConnection, type Credentials, type Server } from "../../workload/cluster-access.ts";
 import { queryInfoField } from "../checker/inspect-servers.ts";

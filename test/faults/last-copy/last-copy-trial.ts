@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { CurrentServer } from "../../support/current-servers.ts";
+import type { CurrentServer } from "../../support/servers/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { withServer } from "../../workload/cluster-access.ts";

@@ -4,10 +4,10 @@ import { mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stringify } from "yaml";
 import type { CliResult } from "../../support/cli.ts";
-import type { CurrentServer } from "../../support/current-servers.ts";
-import { FREE_DISK_SCRIPT } from "../../support/host-faults.ts";
-import { COPIED_SERVER_BINARIES, copyServerToHost } from "../../support/host-servers.ts";
-import { HostsCluster } from "../../support/hosts-cluster.ts";
+import type { CurrentServer } from "../../support/servers/current-servers.ts";
+import { FREE_DISK_SCRIPT } from "../../support/hosts/host-faults.ts";
+import { COPIED_SERVER_BINARIES, copyServerToHost } from "../../support/hosts/host-servers.ts";
+import { HostsCluster } from "../../support/hosts/hosts-cluster.ts";
 import {
   ALL_HOSTS,
   controlHost,
@@ -17,7 +17,7 @@ import {
   runOnHost,
   runScriptOnHost,
   spawnOnHost,
-} from "../../support/test-hosts.ts";
+} from "../../support/hosts/test-hosts.ts";
 import { DATABASES } from "../../workload/actions.ts";
 import type { ClusterAccess, Credentials, Server } from "../../workload/cluster-access.ts";
 import { readHostsAccess } from "../../workload/read-access.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { FILL_DISK_SCRIPT, FREE_DISK_SCRIPT } from "../../support/host-faults.ts";
-import { controlHost, runOnHost, runScriptOnHost, type HostAction } from "../../support/test-hosts.ts";
+import { FILL_DISK_SCRIPT, FREE_DISK_SCRIPT } from "../../support/hosts/host-faults.ts";
+import { controlHost, runOnHost, runScriptOnHost, type HostAction } from "../../support/hosts/test-hosts.ts";
 import { VALUE_BYTES } from "../../workload/actions.ts";
 import { findMaster, withServer } from "../../workload/cluster-access.ts";
 import type { Checker } from "../checker/checker.ts";

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pollUntil } from "../../../src/base/clock.ts";
-import type { CurrentServer } from "../../support/current-servers.ts";
+import type { CurrentServer } from "../../support/servers/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { Checker } from "../checker/checker.ts";

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { tryReadDir } from "../../../src/base/file-reads.ts";
-import type { CurrentServer } from "../../support/current-servers.ts";
+import type { CurrentServer } from "../../support/servers/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
-import { requireSuccess } from "../../support/test-hosts.ts";
+import { requireSuccess } from "../../support/hosts/test-hosts.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { Checker } from "../checker/checker.ts";
 import { isAcknowledged } from "../../workload/data-model.ts";

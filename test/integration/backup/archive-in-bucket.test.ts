@@ -13,10 +13,10 @@ import {
   createS3Settings,
   stubAwsCredentials,
   TEST_BUCKET,
-} from "../../support/s3-fixtures.ts";
-import { S3Proxy } from "../../support/s3-proxy.ts";
+} from "../../support/recovery/s3-fixtures.ts";
+import { S3Proxy } from "../../support/recovery/s3-proxy.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
-import { startSwift } from "../../support/swift-server.ts";
+import { startSwift } from "../../support/recovery/swift-server.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 beforeEach(stubAwsCredentials);

@@ -2,11 +2,11 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { formatArchiveTime } from "../../../src/data/archive/format/archive-chain.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
-import { withBackupLine } from "../../support/backup-yaml.ts";
+import { withBackupLine } from "../../support/recovery/backup-yaml.ts";
 
 const formatBackupYaml = (keys: object) => `backup: ${JSON.stringify({ pointInTime: true, ...keys })}`;
 

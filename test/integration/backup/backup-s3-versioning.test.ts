@@ -3,10 +3,10 @@ import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.t
 import { openS3Store } from "../../../src/data/store/open-store.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { TEST_BUCKET, createS3Settings, stubAwsCredentials } from "../../support/s3-fixtures.ts";
+import { TEST_BUCKET, createS3Settings, stubAwsCredentials } from "../../support/recovery/s3-fixtures.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
-import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/swift-server.ts";
-import { asScheduledJob } from "../../support/scheduled-job.ts";
+import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/recovery/swift-server.ts";
+import { asScheduledJob } from "../../support/recovery/scheduled-job.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 beforeEach(stubAwsCredentials);

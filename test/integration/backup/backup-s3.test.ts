@@ -4,10 +4,10 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { TEST_BUCKET, stubAwsCredentials } from "../../support/s3-fixtures.ts";
+import { TEST_BUCKET, stubAwsCredentials } from "../../support/recovery/s3-fixtures.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
-import { startSwift, type SwiftServer } from "../../support/swift-server.ts";
-import { withBackupLine } from "../../support/backup-yaml.ts";
+import { startSwift, type SwiftServer } from "../../support/recovery/swift-server.ts";
+import { withBackupLine } from "../../support/recovery/backup-yaml.ts";
 
 beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());

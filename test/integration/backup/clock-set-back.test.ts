@@ -5,7 +5,7 @@ import { archiveAof } from "../../../src/data/archive/write/archive-aof.ts";
 import { DirectoryBackupStore } from "../../../src/data/store/directory-store.ts";
 import { runVedetteSync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { ShiftedClock } from "../../support/shifted-clock.ts";
+import { ShiftedClock } from "../../support/faults/shifted-clock.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const AHEAD_SECONDS = 7_200;

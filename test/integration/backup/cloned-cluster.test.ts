@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { WRITER_STAMP_RECORD } from "../../../src/state/writer-record.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
-import { callMaster, runAt, SourceSite } from "../../support/two-sites.ts";
+import { callMaster, runAt, SourceSite } from "../../support/recovery/two-sites.ts";
 
 const SMALL_SITE = { replicas: 1, yaml: ONE_SENTINEL_YAML };
 

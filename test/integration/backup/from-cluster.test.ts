@@ -20,11 +20,11 @@ import {
   createS3Settings,
   stubAwsCredentials,
   TEST_BUCKET,
-} from "../../support/s3-fixtures.ts";
-import { S3Proxy } from "../../support/s3-proxy.ts";
-import { digestStore } from "../../support/store-digest.ts";
-import { startSwift } from "../../support/swift-server.ts";
-import { ARCHIVE_SETTINGS, createRunner, prepareLostCluster } from "../../support/lost-cluster.ts";
+} from "../../support/recovery/s3-fixtures.ts";
+import { S3Proxy } from "../../support/recovery/s3-proxy.ts";
+import { digestStore } from "../../support/recovery/store-digest.ts";
+import { startSwift } from "../../support/recovery/swift-server.ts";
+import { ARCHIVE_SETTINGS, createRunner, prepareLostCluster } from "../../support/recovery/lost-cluster.ts";
 
 const getYaml = (backup: object) =>
   `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}backup: ${JSON.stringify(backup)}\n`;

@@ -6,10 +6,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
 import { DAY_MS } from "../../../src/base/units.ts";
-import { ArchiveFixture } from "../../support/archive-fixture.ts";
-import { createManifestFixture } from "../../support/backup-manifest.ts";
+import { ArchiveFixture } from "../../support/recovery/archive-fixture.ts";
+import { createManifestFixture } from "../../support/recovery/backup-manifest.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { stubAwsCredentials } from "../../support/s3-fixtures.ts";
+import { stubAwsCredentials } from "../../support/recovery/s3-fixtures.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -1,5 +1,9 @@
 import { describe, it } from "vitest";
-import { recoverAfterStart, recoverBeforeStart, testClusterLoss } from "../../support/lost-cluster.ts";
+import {
+  recoverAfterStart,
+  recoverBeforeStart,
+  testClusterLoss,
+} from "../../support/recovery/lost-cluster.ts";
 
 describe("recovering a lost cluster of local processes", () => {
   it("restores the archive into a cluster that has never been started", () =>

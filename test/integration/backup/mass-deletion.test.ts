@@ -5,8 +5,8 @@ import { listOpenIncidents, toIncidentJson } from "../../../src/cluster/incident
 import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
 import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
 import { AOF_ARCHIVE_POSITION_RECORD, KEY_COUNT_BASELINE_RECORD } from "../../../src/state/state-records.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
-import { asScheduledJob } from "../../support/scheduled-job.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
+import { asScheduledJob } from "../../support/recovery/scheduled-job.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

@@ -6,9 +6,9 @@ import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { waitForNextSecond } from "../../support/next-second.ts";
+import { waitForNextSecond } from "../../support/recovery/next-second.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { runInOwnSeconds } from "../../support/undo-period.ts";
+import { runInOwnSeconds } from "../../support/undo/undo-period.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 /** From Debian's redis-redisearch. It calls `CONFIG GET` when it is loaded. */

@@ -15,11 +15,11 @@ import { loadBackupOwnerIdentity } from "../../../src/data/catalog/backup-owners
 import { getBackupStoreLocation } from "../../../src/config/topology.ts";
 import { DirectoryBackupStore } from "../../../src/data/store/directory-store.ts";
 import { getTaskHardLinkDir } from "../../../src/runtimes/interface/node-data.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { overrideRuntimePart } from "../../support/fake-runtime.ts";
-import { formatTime, getUnixTime, waitForNextSecond } from "../../support/next-second.ts";
+import { overrideRuntimePart } from "../../support/fakes/fake-runtime.ts";
+import { formatTime, getUnixTime, waitForNextSecond } from "../../support/recovery/next-second.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";

@@ -6,12 +6,12 @@ import { parse, stringify } from "yaml";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { loadTopology } from "../../../src/config/load-topology.ts";
 import { readSecrets } from "../../../src/runtimes/control-plane/secrets/cluster-secrets.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
-import { createRunner, prepareLostCluster } from "../../support/lost-cluster.ts";
-import { readBlocks } from "../../support/recovery-guides.ts";
-import { digestStore } from "../../support/store-digest.ts";
+import { createRunner, prepareLostCluster } from "../../support/recovery/lost-cluster.ts";
+import { readBlocks } from "../../support/recovery/recovery-guides.ts";
+import { digestStore } from "../../support/recovery/store-digest.ts";
 
 /** Runs the commands of a section, with the cluster name that its `backup list` has shown. Returns all output. */
 async function runSection(heading: string, dir: string, name = ""): Promise<string> {

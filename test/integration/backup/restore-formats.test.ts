@@ -5,7 +5,7 @@ import { withScratchServer } from "../../../src/data/scratch/scratch-server.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { waitForNextSecond } from "../../support/next-second.ts";
+import { waitForNextSecond } from "../../support/recovery/next-second.ts";
 
 const SET_COMMAND = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n";
 /** An RDB file without keys or a checksum. */

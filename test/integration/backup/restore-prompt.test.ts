@@ -3,8 +3,8 @@ import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { getProcessIdentity } from "../../../src/state/process-identity.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { createRunner, type VedetteRunner } from "../../support/lost-cluster.ts";
-import { openTerminal } from "../../support/terminal-session.ts";
+import { createRunner, type VedetteRunner } from "../../support/recovery/lost-cluster.ts";
+import { openTerminal } from "../../support/attacks/terminal-session.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;

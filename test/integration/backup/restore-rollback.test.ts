@@ -8,10 +8,10 @@ import {
 } from "../../../src/features/restore/finish-restore.ts";
 import type { Runtime } from "../../../src/runtimes/runtime.ts";
 import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
-import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";
+import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/recovery/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { overrideRuntimePart } from "../../support/fake-runtime.ts";
-import { writeSafetyCopy } from "../../support/safety-copies.ts";
+import { overrideRuntimePart } from "../../support/fakes/fake-runtime.ts";
+import { writeSafetyCopy } from "../../support/recovery/safety-copies.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

@@ -14,7 +14,7 @@ import {
   StoreFileMissingError,
   type BackupStore,
 } from "../../../src/data/store/backup-store.ts";
-import { createManifestFixture } from "../../support/backup-manifest.ts";
+import { createManifestFixture } from "../../support/recovery/backup-manifest.ts";
 import { openS3Store } from "../../../src/data/store/open-store.ts";
 import {
   TEST_BUCKET,
@@ -22,7 +22,7 @@ import {
   BACKUP_CREATE_OPTIONS,
   createS3Settings,
   stubAwsCredentials,
-} from "../../support/s3-fixtures.ts";
+} from "../../support/recovery/s3-fixtures.ts";
 
 beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());

@@ -13,8 +13,8 @@ import {
   BACKUP_CREATE_OPTIONS,
   createS3Settings,
   stubAwsCredentials,
-} from "../../support/s3-fixtures.ts";
-import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/swift-server.ts";
+} from "../../support/recovery/s3-fixtures.ts";
+import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/recovery/swift-server.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const MIB = 1024 * 1024;

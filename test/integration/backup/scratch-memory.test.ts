@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { tryOrNull } from "../../../src/base/errors.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { resolvePackageFile } from "../../../src/runtimes/control-plane/package-files.ts";
-import { isNonRoot } from "../../support/foreign-listener.ts";
+import { isNonRoot } from "../../support/faults/foreign-listener.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { expect, it, onTestFinished } from "vitest";
 import { NO_SECRETS } from "../../../src/runtimes/interface/credentials.ts";
 import { buildLocalBinaryInvocation } from "../../../src/runtimes/local/local-binaries.ts";
-import { buildDefaultCluster } from "../../support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../support/fixtures/cluster-builder.ts";
 import { reserveTestPorts } from "../../support/live-cluster.ts";
 
 it("ends a temporary server whose command has died, even after the hangup of its terminal", async () => {

@@ -2,9 +2,9 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { getScheduledRunRecord, RESTORE_TEST_RECORD } from "../../../src/state/state-records.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { isCommandField, readDocumentedFields } from "../../support/documented-fields.ts";
+import { isCommandField, readDocumentedFields } from "../../support/pages/documented-fields.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

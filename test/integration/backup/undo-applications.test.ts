@@ -3,11 +3,11 @@ import { Redis } from "ioredis";
 import { expect, it, onTestFinished } from "vitest";
 import { queryInfo } from "../../../src/redis/connection.ts";
 import { getMemoryInfo } from "../../../src/redis/info.ts";
-import { APPLICATIONS, createJobQueue, runJobs } from "../../support/ledger-applications.ts";
-import { readKey } from "../../support/read-key.ts";
+import { APPLICATIONS, createJobQueue, runJobs } from "../../support/undo/ledger-applications.ts";
+import { readKey } from "../../support/recovery/read-key.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
-import { useUndoCluster } from "../../support/undo-cluster.ts";
-import { runInOwnSeconds } from "../../support/undo-period.ts";
+import { useUndoCluster } from "../../support/undo/undo-cluster.ts";
+import { runInOwnSeconds } from "../../support/undo/undo-period.ts";
 
 const SEED = Number(process.env["TEST_SEED"] ?? 1);
 const INSTANCES = 25;

@@ -2,9 +2,9 @@
 import { expect, it } from "vitest";
 import { ACCEPTANCES } from "../../../src/features/undo/skip-reasons.ts";
 import { isDataWrite, readRedisCommandTable } from "../../../src/redis/command-table.ts";
-import { readKey } from "../../support/read-key.ts";
-import { listReasons, toCommand, useUndoCluster } from "../../support/undo-cluster.ts";
-import { runInOwnSeconds } from "../../support/undo-period.ts";
+import { readKey } from "../../support/recovery/read-key.ts";
+import { listReasons, toCommand, useUndoCluster } from "../../support/undo/undo-cluster.ts";
+import { runInOwnSeconds } from "../../support/undo/undo-period.ts";
 
 const { getMaster, send, undo } = useUndoCluster();
 

@@ -5,11 +5,11 @@ import type { UndoResult } from "../../../src/features/undo/undo-writes.ts";
 import type { RedisCommand, RedisConnection } from "../../../src/redis/connection.ts";
 import { runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster } from "../../support/live-cluster.ts";
-import { waitForNextSecond } from "../../support/next-second.ts";
-import { KEY_NAMES, RandomWrites, type RandomWrite } from "../../support/random-writes.ts";
-import { readKey } from "../../support/read-key.ts";
-import { StandaloneServer } from "../../support/standalone-server.ts";
-import { runInOwnSeconds } from "../../support/undo-period.ts";
+import { waitForNextSecond } from "../../support/recovery/next-second.ts";
+import { KEY_NAMES, RandomWrites, type RandomWrite } from "../../support/undo/random-writes.ts";
+import { readKey } from "../../support/recovery/read-key.ts";
+import { StandaloneServer } from "../../support/servers/standalone-server.ts";
+import { runInOwnSeconds } from "../../support/undo/undo-period.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const FIRST_SEED = Number(process.env["TEST_SEED"] ?? 1);

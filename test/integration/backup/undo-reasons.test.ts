@@ -3,8 +3,8 @@ import { expect, it, onTestFinished } from "vitest";
 import { queryInfo, type RedisCommand } from "../../../src/redis/connection.ts";
 import { getMemoryInfo } from "../../../src/redis/info.ts";
 import { runVedetteSync } from "../../support/cli.ts";
-import { formatTime, getUnixTime } from "../../support/next-second.ts";
-import { listReasons, useUndoCluster } from "../../support/undo-cluster.ts";
+import { formatTime, getUnixTime } from "../../support/recovery/next-second.ts";
+import { listReasons, useUndoCluster } from "../../support/undo/undo-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const { getCluster, getMaster, run, send, sendEach, damage, undo, preview, followAdvice } = useUndoCluster();

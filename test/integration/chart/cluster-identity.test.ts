@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { encryptPart } from "../../../src/data/catalog/credentials-format.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteWithEnv } from "../../support/cli.ts";
-import { HELM_BINARY } from "../../support/kubernetes-cluster.ts";
+import { HELM_BINARY } from "../../support/kubernetes/kubernetes-cluster.ts";
 
 const COMMON_YAML = "runtime: kubernetes\nkubernetes: { namespace: data, vedetteImage: 'vedette:1' }\n";
 const END = "the test ends here";

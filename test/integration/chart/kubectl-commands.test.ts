@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import { DAY_MS } from "../../../src/base/units.ts";
 import { STATE_FORMAT_VERSION } from "../../../src/state/state-format.ts";
 import { runVedetteWithEnv } from "../../support/cli.ts";
-import { HELM_BINARY } from "../../support/kubernetes-cluster.ts";
+import { HELM_BINARY } from "../../support/kubernetes/kubernetes-cluster.ts";
 import { toRemedy } from "../../../src/base/remedy.ts";
 
 /**

@@ -3,15 +3,15 @@ import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
-import { areEndpointsAvailable } from "../../../src/cluster/endpoint-availability.ts";
-import type { StatusJson } from "../../../src/cluster/status-json.ts";
+import { areEndpointsAvailable } from "../../../src/cluster/availability/endpoint-availability.ts";
+import type { StatusJson } from "../../../src/cluster/status/status-json.ts";
 import { connectNode } from "../../../src/engine/context.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, MEDIUM_DOWN_AFTER_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
-import { findDisagreements, listInterruptions, TOLERANCE_MS } from "../../support/write-claims.ts";
-import { readCliJson, sampleUntil, type WriteAnswer } from "../../support/write-sources.ts";
+import { findDisagreements, listInterruptions, TOLERANCE_MS } from "../../support/load/write-claims.ts";
+import { readCliJson, sampleUntil, type WriteAnswer } from "../../support/load/write-sources.ts";
 
 const WAIT_OPTIONS = { timeoutMs: 60_000, intervalMs: 500 };
 

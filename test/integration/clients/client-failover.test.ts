@@ -14,7 +14,7 @@ import {
   SUPPLIED_CERTIFICATE_YAML,
   writeCertificateFiles,
   type CertificateChain,
-} from "../../support/certificate-chain.ts";
+} from "../../support/tls/certificate-chain.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import {
   CLIENT_LIBRARIES,
@@ -30,7 +30,7 @@ import {
 } from "../../support/client-examples/failover-trial.ts";
 import { withTrialCluster } from "../../support/client-examples/live-trial.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
-import { RecordingProxy } from "../../support/recording-proxy.ts";
+import { RecordingProxy } from "../../support/faults/recording-proxy.ts";
 import { useSharedCluster, useSharedFixture } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

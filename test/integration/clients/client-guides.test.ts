@@ -8,9 +8,13 @@ import {
 } from "../../../src/features/connect/snippets/client-config.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { readClientEnv } from "../../support/client-examples/failover-trial.ts";
-import { RecordingProxy } from "../../support/recording-proxy.ts";
-import { ExampleClient } from "../../support/example-client.ts";
-import { renderGuideDriver, RUNNABLE_GUIDES, type RunnableGuide } from "../../support/client-guides.ts";
+import { RecordingProxy } from "../../support/faults/recording-proxy.ts";
+import { ExampleClient } from "../../support/client-examples/example-client.ts";
+import {
+  renderGuideDriver,
+  RUNNABLE_GUIDES,
+  type RunnableGuide,
+} from "../../support/client-examples/client-guides.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 
 /** The fields of `vedette connect-info --json` that the tests use. */

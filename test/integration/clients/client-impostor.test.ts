@@ -14,7 +14,7 @@ import {
   type ClientConnectionConfig,
 } from "../../../src/features/connect/snippets/client-config.ts";
 import { CLIENT_SNIPPETS } from "../../../src/features/connect/snippets/client-snippets.ts";
-import { issueCertificateChain, type CertificateChain } from "../../support/certificate-chain.ts";
+import { issueCertificateChain, type CertificateChain } from "../../support/tls/certificate-chain.ts";
 import {
   CLIENT_LIBRARIES,
   installClientLibraries,
@@ -24,8 +24,8 @@ import {
 import { readClientEnv } from "../../support/client-examples/failover-trial.ts";
 import { FRAMEWORK_DRIVERS } from "../../support/client-examples/framework-drivers.ts";
 import { installFrameworks, startFrameworkProcess } from "../../support/client-examples/framework-trial.ts";
-import { renderGuideDriver } from "../../support/client-guides.ts";
-import { ExampleClient } from "../../support/example-client.ts";
+import { renderGuideDriver } from "../../support/client-examples/client-guides.ts";
+import { ExampleClient } from "../../support/client-examples/example-client.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

@@ -18,7 +18,7 @@ import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openCluster, startCluster, UsageError, type RunningCluster } from "../../../src/index.ts";
-import { readGuideExamples } from "../../support/client-guides.ts";
+import { readGuideExamples } from "../../support/client-examples/client-guides.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));

@@ -19,7 +19,7 @@ import { connect, type RedisConnection } from "../../../src/redis/connection.ts"
 import { getProxyCheckTimeoutMs, PROXY_ID } from "../../../src/config/settings/proxy-settings.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LOW_MAXCLIENTS_YAML, reserveTestPorts, LiveCluster } from "../../support/live-cluster.ts";
-import { listClusterSecrets } from "../../support/access-probes.ts";
+import { listClusterSecrets } from "../../support/attacks/access-probes.ts";
 import { inspectAuxServices } from "../../../src/runtimes/interface/aux-service-host.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

@@ -1,7 +1,11 @@
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { sentinelConnector } from "../../../src/client/connector/sentinel-connector.ts";
-import { TLS_MASTER_NAME, ExternalTlsCluster, TLS_CLUSTER_USER } from "../../support/external-tls-cluster.ts";
+import {
+  TLS_MASTER_NAME,
+  ExternalTlsCluster,
+  TLS_CLUSTER_USER,
+} from "../../support/servers/external-tls-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 describe("Sentinel connector with TLS and ACL users", () => {

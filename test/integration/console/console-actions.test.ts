@@ -12,11 +12,16 @@ import {
 } from "../../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { INCIDENTS_RECORD, recordIncident } from "../../../src/state/incident-record.ts";
 import { getProcessIdentity } from "../../../src/state/process-identity.ts";
-import { withBackgroundLoad } from "../../support/background-load.ts";
-import { expectAccessible, readHeading, useBrowserPage, waitForHeading } from "../../support/browser.ts";
+import { withBackgroundLoad } from "../../support/load/background-load.ts";
+import {
+  expectAccessible,
+  readHeading,
+  useBrowserPage,
+  waitForHeading,
+} from "../../support/pages/browser.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { useSharedConsole } from "../../support/shared-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };

@@ -2,11 +2,11 @@ import { readdirSync, rmSync, truncateSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Page } from "playwright-core";
 import { expect, it } from "vitest";
-import { useBrowserPage } from "../../support/browser.ts";
+import { useBrowserPage } from "../../support/pages/browser.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, NO_AUTH_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { openTerminal } from "../../support/terminal-session.ts";
+import { openTerminal } from "../../support/attacks/terminal-session.ts";
 
 const getCluster = useSharedCluster(async () =>
   LiveCluster.createAndStart(

@@ -4,8 +4,12 @@ import type { ConsolePageModel } from "../../../src/console/cluster-watcher.ts";
 import { formatHourMinute } from "../../../src/base/time-format.ts";
 import { renderChart } from "../../../src/console/pages/metrics-page.ts";
 import type { MetricGraph } from "../../../src/features/monitoring/metric-graphs.ts";
-import { expectAccessible, openBrowser } from "../../support/browser.ts";
-import { createClusterBuilder, buildDefaultCluster, FIXTURE_NOW } from "../../support/cluster-builder.ts";
+import { expectAccessible, openBrowser } from "../../support/pages/browser.ts";
+import {
+  createClusterBuilder,
+  buildDefaultCluster,
+  FIXTURE_NOW,
+} from "../../support/fixtures/cluster-builder.ts";
 import {
   buildGraphs,
   buildPageModel,
@@ -13,7 +17,7 @@ import {
   LOADED_DATA,
   serveFixtureConsole,
   WRITES_FAILING,
-} from "../../support/console-fixtures.ts";
+} from "../../support/fixtures/console-fixtures.ts";
 
 const MASTER_DOWN_CLUSTER = createClusterBuilder()
   .down("redis-master")

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { CONSOLE_ID } from "../../../src/config/settings/console-settings.ts";
 import { getConsolePassword } from "../../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { inspectAuxServices } from "../../../src/runtimes/interface/aux-service-host.ts";
-import { useBrowserPage } from "../../support/browser.ts";
+import { useBrowserPage } from "../../support/pages/browser.ts";
 import { runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";

@@ -3,12 +3,12 @@ import type { Page } from "playwright-core";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import { getConsolePassword } from "../../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
-import { readHeading, useBrowserPage, waitForHeading } from "../../support/browser.ts";
-import { withBackgroundLoad } from "../../support/background-load.ts";
+import { readHeading, useBrowserPage, waitForHeading } from "../../support/pages/browser.ts";
+import { withBackgroundLoad } from "../../support/load/background-load.ts";
 import { runVedetteAsync, runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { useSharedConsole } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
-import { logIn } from "../../support/console-attacks.ts";
+import { logIn } from "../../support/attacks/console-attacks.ts";
 
 // These tests read pages without a login. secured-cluster.test.ts and test/attack/ cover the console with authentication.
 const { getCluster, getConsoleUrl, inspectConsole } = useSharedConsole();

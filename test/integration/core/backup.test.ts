@@ -30,12 +30,12 @@ import { withTaskLock, type Context } from "../../../src/engine/context.ts";
 import { readHistoryFile } from "../../../src/state/history-file.ts";
 import { connect, type RedisConnection } from "../../../src/redis/connection.ts";
 import type { BinaryInvocation, RedisBinaryName, Runtime } from "../../../src/runtimes/runtime.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
 import { reserveTestPorts, LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { asScheduledJob } from "../../support/scheduled-job.ts";
+import { asScheduledJob } from "../../support/recovery/scheduled-job.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { pruneBackupsOperation } from "../../../src/features/backup/retention/prune-backups.ts";
 import { listOpenIncidents } from "../../../src/cluster/incident.ts";
@@ -45,7 +45,7 @@ import {
   IMPORTED_BACKUP_ORIGINS_RECORD,
   KEY_COUNT_BASELINE_RECORD,
 } from "../../../src/state/state-records.ts";
-import { withBackupLine } from "../../support/backup-yaml.ts";
+import { withBackupLine } from "../../support/recovery/backup-yaml.ts";
 
 const getCluster = useSharedCluster(() => LiveCluster.createAndStart(ONE_SENTINEL_YAML));
 let cluster: LiveCluster;

@@ -3,7 +3,7 @@ import { restartNode, startNode, stopNode } from "../../../src/features/lifecycl
 import type { NodeId } from "../../../src/config/topology.ts";
 import { LiveCluster, LONG_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { watchSentinels } from "../../support/watch-sentinels.ts";
+import { watchSentinels } from "../../support/clusters/watch-sentinels.ts";
 
 // Decision propagation is off because it makes the window under test too short to hit. The down-after time
 // stays long because the supervisor requests the second failover only before a Sentinel marks the new master

@@ -9,7 +9,7 @@ import {
 } from "../../../src/features/failover/promotion/pending-demotion.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
-import { watchSentinels } from "../../support/watch-sentinels.ts";
+import { watchSentinels } from "../../support/clusters/watch-sentinels.ts";
 
 // The fault harness ends a stall at each Sentinel event, without waiting for the supervisor as these tests do.
 

@@ -10,10 +10,10 @@ import {
   SHORT_DOWN_AFTER_YAML,
   THREE_REPLICAS_YAML,
 } from "../../support/live-cluster.ts";
-import { WriteProber } from "../../support/write-prober.ts";
+import { WriteProber } from "../../support/load/write-prober.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
-import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
+import { waitForSupervisorObservation } from "../../support/clusters/supervisor-observation.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;

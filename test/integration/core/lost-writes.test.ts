@@ -13,12 +13,12 @@ import type { NodeDataFileManager } from "../../../src/runtimes/interface/node-d
 import { LostWritesRecorder } from "../../../src/features/lost-writes/lost-writes-recorder.ts";
 import { getConnectTarget, type NodeId } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { runDrillScenario } from "../../support/drill-helpers.ts";
+import { runDrillScenario } from "../../support/fixtures/drill-helpers.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
-import { createMemoryStore } from "../../support/memory-store.ts";
+import { createMemoryStore } from "../../support/fakes/memory-store.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { runTasks } from "../../support/supervisor-tasks.ts";
-import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
+import { runTasks } from "../../support/fakes/supervisor-tasks.ts";
+import { waitForSupervisorObservation } from "../../support/clusters/supervisor-observation.ts";
 import { listOpenIncidents } from "../../../src/cluster/incident.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

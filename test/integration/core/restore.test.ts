@@ -20,7 +20,7 @@ import { planRestore, restoreOperation } from "../../../src/features/restore/res
 import { rollBackRestoreOperation } from "../../../src/features/restore/finish-restore.ts";
 import { type RestoreRecord, RESTORE_RECORD } from "../../../src/state/restore-record.ts";
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
-import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { overrideRuntimePart } from "../../support/fakes/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

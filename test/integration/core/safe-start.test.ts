@@ -10,12 +10,12 @@ import {
   SHORT_DOWN_AFTER_YAML,
   THREE_REPLICAS_YAML,
 } from "../../support/live-cluster.ts";
-import { waitForKeyInAof, waitForRecordedPositions } from "../../support/persisted-state.ts";
-import { WriteProber } from "../../support/write-prober.ts";
-import { restartMasterDuringFailover } from "../../support/restart-during-failover.ts";
+import { waitForKeyInAof, waitForRecordedPositions } from "../../support/clusters/persisted-state.ts";
+import { WriteProber } from "../../support/load/write-prober.ts";
+import { restartMasterDuringFailover } from "../../support/faults/restart-during-failover.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { forcePromotion } from "../../../src/features/failover/promotion/force-promotion.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

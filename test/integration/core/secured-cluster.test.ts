@@ -17,8 +17,12 @@ import { listAllNodes, getConnectTarget, type ClusterNode } from "../../../src/c
 import { ACL_USERS } from "../../../src/config/acl-users.ts";
 import { waitForHealthSuccess, runVedetteInProcess } from "../../support/cli.ts";
 import { reserveTestPorts, LiveCluster, LONG_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
-import { tryNodeCommand, sendPlaintextProbe, listClusterSecrets } from "../../support/access-probes.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import {
+  tryNodeCommand,
+  sendPlaintextProbe,
+  listClusterSecrets,
+} from "../../support/attacks/access-probes.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { reloadNodeCertificate } from "../../../src/engine/actions/node-settings.ts";
 

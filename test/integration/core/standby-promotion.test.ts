@@ -1,6 +1,12 @@
 import { expect, it } from "vitest";
 import { ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { callMaster, readDigest, runAt, SourceSite, waitForSameData } from "../../support/two-sites.ts";
+import {
+  callMaster,
+  readDigest,
+  runAt,
+  SourceSite,
+  waitForSameData,
+} from "../../support/recovery/two-sites.ts";
 
 // The `standby` area has the failures, the interruptions and the move back.
 

@@ -18,9 +18,9 @@ import { createClientOptions } from "../../../src/client/connector/sentinel-conn
 import type { NodeId } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML, NO_AUTH_YAML } from "../../support/live-cluster.ts";
-import { WriteProber } from "../../support/write-prober.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
-import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { WriteProber } from "../../support/load/write-prober.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
+import { overrideRuntimePart } from "../../support/fakes/fake-runtime.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;

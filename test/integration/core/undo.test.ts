@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { listReasons, useUndoCluster } from "../../support/undo-cluster.ts";
+import { listReasons, useUndoCluster } from "../../support/undo/undo-cluster.ts";
 
 const { send, damage, undo, followAdvice } = useUndoCluster();
 

@@ -1,5 +1,8 @@
 import { beforeEach, expect, it } from "vitest";
-import { listRedisCliReplicaHosts, listStaleSentinelEntries } from "../../../src/cluster/sentinel-entries.ts";
+import {
+  listRedisCliReplicaHosts,
+  listStaleSentinelEntries,
+} from "../../../src/cluster/failover/sentinel-entries.ts";
 import { AofScanner } from "../../../src/data/commands/aof-scanner.ts";
 import { scanBacklog } from "../../../src/features/lost-writes/record-divergence.ts";
 import { switchover } from "../../../src/features/failover/switchover/switchover.ts";
@@ -7,7 +10,7 @@ import { readFailoverLog } from "../../../src/state/failover-log.ts";
 import { LostWritesRecorder } from "../../../src/features/lost-writes/lost-writes-recorder.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { runTasks } from "../../support/supervisor-tasks.ts";
+import { runTasks } from "../../support/fakes/supervisor-tasks.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const shared = useSharedCluster(() =>

@@ -10,7 +10,7 @@ import {
   startCluster,
   waitForPositions,
   writeKeys,
-} from "../../support/host-crash.ts";
+} from "../../support/faults/host-crash.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 
 // The master's files are outdated, and the replicas have no offset after a start from their AOF. Only the positions that the

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { waitForObservation } from "../../support/host-crash.ts";
+import { waitForObservation } from "../../support/faults/host-crash.ts";
 import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 
 const BAD = "redis-slave-1";

@@ -5,9 +5,15 @@ import { listSafetyCopies } from "../../../src/data/copies/stored-copies.ts";
 import { LocalNodeDataFileManager } from "../../../src/runtimes/local/local-data.ts";
 import { readFailoverLog } from "../../../src/state/failover-log.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { crashHost, MASTER, runOrFail, waitForObservation, writeKeys } from "../../support/host-crash.ts";
+import {
+  crashHost,
+  MASTER,
+  runOrFail,
+  waitForObservation,
+  writeKeys,
+} from "../../support/faults/host-crash.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
-import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
+import { waitForSupervisorObservation } from "../../support/clusters/supervisor-observation.ts";
 
 let cluster: LiveCluster;
 const readJson = async (...args: string[]) =>

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
 import { listSafetyCopies } from "../../../src/data/copies/stored-copies.ts";
-import { getDataDir } from "../../support/host-crash.ts";
+import { getDataDir } from "../../support/faults/host-crash.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

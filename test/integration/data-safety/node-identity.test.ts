@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { checkPreconditions } from "../../../src/cluster/check-preconditions.ts";
+import { checkPreconditions } from "../../../src/cluster/preconditions/check-preconditions.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";

@@ -21,7 +21,7 @@ import {
   waitForObservation,
   waitForPositions,
   writeKeys,
-} from "../../support/host-crash.ts";
+} from "../../support/faults/host-crash.ts";
 
 // Each test leaves the master's files older than its memory, crashes the whole host, and expects every key to survive.
 

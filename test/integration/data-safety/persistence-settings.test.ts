@@ -12,7 +12,7 @@ import {
   runOrFail,
   startCluster,
   waitForObservation,
-} from "../../support/host-crash.ts";
+} from "../../support/faults/host-crash.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 
 function setAppendOnly({ dir }: LiveCluster, value: string): LiveCluster {

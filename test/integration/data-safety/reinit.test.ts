@@ -6,8 +6,8 @@ import type { Diagnosis } from "../../../src/features/diagnostics/doctor/diagnos
 import { reinitReplica, reinitOperation } from "../../../src/features/lifecycle/reinit.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { writeSafetyCopy } from "../../support/safety-copies.ts";
-import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { writeSafetyCopy } from "../../support/recovery/safety-copies.ts";
+import { overrideRuntimePart } from "../../support/fakes/fake-runtime.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());

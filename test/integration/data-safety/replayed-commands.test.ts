@@ -13,7 +13,7 @@ import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
 import { getLostCommandsBlob, saveKeyDigests, saveLostWrites } from "../../../src/state/lost-writes-store.ts";
-import { writeAllTypes } from "../../support/all-types.ts";
+import { writeAllTypes } from "../../support/recovery/all-types.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";

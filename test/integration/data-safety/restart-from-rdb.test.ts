@@ -5,10 +5,10 @@ import type { NodeId } from "../../../src/config/topology.ts";
 import { waitForCompleteAof } from "../../../src/engine/actions/persist-before-stop.ts";
 import { startNode, stopNode } from "../../../src/features/lifecycle/node-operations.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { addStartSetting } from "../../support/host-crash.ts";
+import { addStartSetting } from "../../support/faults/host-crash.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const KEY_COUNT = 100;

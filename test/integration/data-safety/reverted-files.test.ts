@@ -15,7 +15,7 @@ import {
   waitForLoss,
   waitForObservation,
   writeKeys,
-} from "../../support/host-crash.ts";
+} from "../../support/faults/host-crash.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 
 /** Copies a node's whole directory. Returns a function that puts the copy back, in place of the files or over them. */

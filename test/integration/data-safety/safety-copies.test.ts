@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { assessSafetyCopy, SAFETY_COPY_KEEP_MS } from "../../../src/cluster/safety-copy.ts";
+import { assessSafetyCopy, SAFETY_COPY_KEEP_MS } from "../../../src/cluster/recovery/safety-copy.ts";
 import { requireNode } from "../../../src/engine/context.ts";
 import { readFailoverLog } from "../../../src/state/failover-log.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
@@ -25,7 +25,7 @@ import {
   waitForObservation,
   waitForPositions,
   writeKeys,
-} from "../../support/host-crash.ts";
+} from "../../support/faults/host-crash.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 

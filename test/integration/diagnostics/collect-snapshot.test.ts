@@ -1,4 +1,4 @@
-import { createPasswordAccess } from "../../support/security-fixtures.ts";
+import { createPasswordAccess } from "../../support/fixtures/security-fixtures.ts";
 import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,11 +6,11 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { systemClock, pollLastValue } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
-import { collectSnapshot } from "../../../src/cluster/collect-snapshot.ts";
+import { collectSnapshot } from "../../../src/cluster/status/collect-snapshot.ts";
 import type { ProcessAndStoredState, Snapshot } from "../../../src/cluster/snapshot.ts";
 import { connect } from "../../../src/redis/connection.ts";
 import type { ClusterNode, Topology } from "../../../src/config/topology.ts";
-import { createClusterBuilder } from "../../support/cluster-builder.ts";
+import { createClusterBuilder } from "../../support/fixtures/cluster-builder.ts";
 import { reserveTestPorts } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { restartNode } from "../../../src/features/lifecycle/node-operations.ts";
-import { withBackgroundLoad } from "../../support/background-load.ts";
+import { withBackgroundLoad } from "../../support/load/background-load.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { isNonRoot } from "../../support/foreign-listener.ts";
-import { DoctorHarness } from "../../support/doctor-harness.ts";
+import { isNonRoot } from "../../support/faults/foreign-listener.ts";
+import { DoctorHarness } from "../../support/clusters/doctor-harness.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 // Covers problems caused by the configuration itself. The printed fix is a change to `vedette.yaml`, followed

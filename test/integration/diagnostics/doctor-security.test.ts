@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { restartNode } from "../../../src/features/lifecycle/node-operations.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { reserveTestPorts, LiveCluster } from "../../support/live-cluster.ts";
-import { DoctorHarness } from "../../support/doctor-harness.ts";
+import { DoctorHarness } from "../../support/clusters/doctor-harness.ts";
 
 let cluster: LiveCluster;
 let harness: DoctorHarness;

@@ -17,13 +17,13 @@ import type { Context } from "../../../src/engine/context.ts";
 import { restartNode } from "../../../src/features/lifecycle/node-operations.ts";
 import { connect, type RedisConnection } from "../../../src/redis/connection.ts";
 import { getConnectTarget } from "../../../src/config/topology.ts";
-import { withBackgroundLoad } from "../../support/background-load.ts";
+import { withBackgroundLoad } from "../../support/load/background-load.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
-import { withFirewallRule, firewallSkipReason } from "../../support/firewall.ts";
+import { withFirewallRule, firewallSkipReason } from "../../support/faults/firewall.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
-import { DoctorHarness } from "../../support/doctor-harness.ts";
+import { DoctorHarness } from "../../support/clusters/doctor-harness.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { slowDiskSkipReason, withSlowFsync } from "../../support/slow-disk.ts";
+import { slowDiskSkipReason, withSlowFsync } from "../../support/faults/slow-disk.ts";
 
 let cluster: LiveCluster;
 let harness: DoctorHarness;

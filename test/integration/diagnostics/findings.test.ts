@@ -6,8 +6,8 @@ import { probeWriteAvailability } from "../../../src/engine/probe-availability.t
 import type { RedisNode } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
-import { StandaloneServer } from "../../support/standalone-server.ts";
-import { DoctorHarness } from "../../support/doctor-harness.ts";
+import { StandaloneServer } from "../../support/servers/standalone-server.ts";
+import { DoctorHarness } from "../../support/clusters/doctor-harness.ts";
 import { inspectAuxServices } from "../../../src/runtimes/interface/aux-service-host.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

@@ -8,14 +8,14 @@ import { runBenchmark } from "../../../src/features/drills/benchmark/benchmark.t
 import { parseBenchmarkSettings } from "../../../src/features/drills/benchmark/benchmark-plan.ts";
 import { previewFlush, flushAll } from "../../../src/features/lifecycle/flush-all.ts";
 import { readHistoryFile } from "../../../src/state/history-file.ts";
-import { toSentinelDebugArgs } from "../../../src/cluster/sentinel-timing.ts";
+import { toSentinelDebugArgs } from "../../../src/cluster/failover/sentinel-timing.ts";
 import type { DrillRunResult } from "../../../src/features/drills/drill-results.ts";
 import type { DrillSuiteResult } from "../../../src/features/drills/drill-suite.ts";
 import { runDrill } from "../../../src/features/drills/run-drill.ts";
 import { testReplication } from "../../../src/features/drills/test-replication.ts";
 import { VedetteError } from "../../../src/base/errors.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { requireDrillScenario } from "../../support/drill-helpers.ts";
+import { requireDrillScenario } from "../../support/fixtures/drill-helpers.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

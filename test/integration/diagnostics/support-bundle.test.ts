@@ -20,7 +20,7 @@ import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config
 import { getLostCommandsBlob, saveKeyDigests } from "../../../src/state/lost-writes-store.ts";
 import { runVedetteSync, spawnVedette } from "../../support/cli.ts";
 import { reserveTestPorts, LiveCluster } from "../../support/live-cluster.ts";
-import { tryNodeCommand, listClusterSecrets } from "../../support/access-probes.ts";
+import { tryNodeCommand, listClusterSecrets } from "../../support/attacks/access-probes.ts";
 import { unpackArchive } from "../../support/unpack-archive.ts";
 
 const KEY = "customer:4711:email";

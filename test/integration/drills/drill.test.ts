@@ -18,7 +18,7 @@ import {
   expectDrillCleanedUp,
   requireDrillScenario,
   runDrillScenario,
-} from "../../support/drill-helpers.ts";
+} from "../../support/fixtures/drill-helpers.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 

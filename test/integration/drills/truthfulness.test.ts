@@ -7,9 +7,9 @@ import { findScenarioSkipReason } from "../../../src/features/drills/drill-scena
 import { DRILL_SCENARIOS } from "../../../src/features/drills/drill-scenarios.ts";
 import type { TimeSpan } from "../../../src/features/history/time-periods.ts";
 import { mountSmallTmpfs } from "../../../src/runtimes/local/temporary-cluster.ts";
-import { openBrowser } from "../../support/browser.ts";
+import { openBrowser } from "../../support/pages/browser.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
-import { runDrillScenario } from "../../support/drill-helpers.ts";
+import { runDrillScenario } from "../../support/fixtures/drill-helpers.ts";
 import { LiveCluster, MEDIUM_DOWN_AFTER_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
@@ -18,7 +18,7 @@ import {
   listInterruptions,
   TOLERANCE_MS,
   type WriteClaim,
-} from "../../support/write-claims.ts";
+} from "../../support/load/write-claims.ts";
 import {
   readBanner,
   readCliJson,
@@ -29,7 +29,7 @@ import {
   toRecordedClaims,
   type RecordedAvailability,
   type WriteAnswer,
-} from "../../support/write-sources.ts";
+} from "../../support/load/write-sources.ts";
 
 /** Long enough that a source which misses the fault, or reacts to it wrongly, exceeds the tolerance. */
 const FAULT_DURATION_MS = 3 * TOLERANCE_MS;

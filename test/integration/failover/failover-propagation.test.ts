@@ -2,8 +2,8 @@ import { afterEach, describe, expect, it } from "vitest";
 import { readHistoryFile } from "../../../src/state/history-file.ts";
 import type { ReceivedSentinelEvent } from "../../../src/engine/sentinel-subscription.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { watchSentinels } from "../../support/watch-sentinels.ts";
-import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
+import { watchSentinels } from "../../support/clusters/watch-sentinels.ts";
+import { waitForSupervisorObservation } from "../../support/clusters/supervisor-observation.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;

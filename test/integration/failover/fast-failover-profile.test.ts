@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { restartNode } from "../../../src/features/lifecycle/node-operations.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
-import { MASTER_FAULTS, runFailoverSoak } from "../../support/failover-soak.ts";
+import { MASTER_FAULTS, runFailoverSoak } from "../../support/faults/failover-soak.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

@@ -3,7 +3,7 @@ import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { resetSentinels } from "../../../src/features/failover/reset-sentinels.ts";
 import { requireNode, withNodeConnection } from "../../../src/engine/context.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { ExternalServer, waitForText } from "../../support/external-deployment.ts";
+import { ExternalServer, waitForText } from "../../support/servers/external-deployment.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
 
 it("reports an outside replica of the master as an error until it is attached to a replica", async () => {

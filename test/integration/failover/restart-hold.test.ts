@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
 import { MasterProcessExitWatcher } from "../../../src/features/failover/crash/master-watcher.ts";
-import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { overrideRuntimePart } from "../../support/fakes/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { runAsSupervisor } from "../../support/cpu-watch.ts";
+import { runAsSupervisor } from "../../support/runner/cpu-watch.ts";
 
 it("keeps the old master's restart hold if the Sentinels do not agree in time", async () => {
   const cluster = await LiveCluster.createAndStart();

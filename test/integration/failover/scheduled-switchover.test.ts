@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
-import type { StatusJson } from "../../../src/cluster/status-json.ts";
+import type { StatusJson } from "../../../src/cluster/status/status-json.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 it("runs a scheduled switchover once although the supervisor is killed, and drops a missed one", async () => {

@@ -6,7 +6,7 @@ import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
-import { ShiftedClock } from "../../support/shifted-clock.ts";
+import { ShiftedClock } from "../../support/faults/shifted-clock.ts";
 
 /** Sentinel settings with a TILT period that outlasts everything a test waits for during TILT. */
 const SENTINEL_CONFIG =

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { switchover } from "../../../src/features/failover/switchover/switchover.ts";
 import { LiveCluster, LONG_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
-import { watchSentinels } from "../../support/watch-sentinels.ts";
+import { watchSentinels } from "../../support/clusters/watch-sentinels.ts";
 
 it("needs no full resync if a replication PING is due between the promotion and the demotion", async () => {
   const cluster = await LiveCluster.createAndStart(

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { VedetteError } from "../../../src/base/errors.ts";
 import { bringClusterUp } from "../../../src/features/lifecycle/up.ts";
-import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { overrideRuntimePart } from "../../support/fakes/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 
 it("starts the data nodes while the supervisor is late, and then reports its failure", async () => {

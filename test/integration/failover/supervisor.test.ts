@@ -19,10 +19,10 @@ import { restartNode, startNode } from "../../../src/features/lifecycle/node-ope
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import { ConnectionPool } from "../../../src/redis/connection-pool.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { freezeForFirstObservation } from "../../support/transient-hang.ts";
+import { freezeForFirstObservation } from "../../support/faults/transient-hang.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;

@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
-import { getSelectedServer, REDIS_8 } from "../../support/current-servers.ts";
+import { getSelectedServer, REDIS_8 } from "../../support/servers/current-servers.ts";
 import { runConfigDryRun } from "../../../src/features/configuration/dry-run/config-dry-run.ts";
 import { createLocalValidationSandbox } from "../../../src/runtimes/local/local-binaries.ts";
 import type { ConfigValidationSandbox } from "../../../src/runtimes/interface/validation-sandbox.ts";

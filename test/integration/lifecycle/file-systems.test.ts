@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { runVedetteSync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { mountWithoutHardLinks } from "../../support/file-systems.ts";
+import { mountWithoutHardLinks } from "../../support/faults/file-systems.ts";
 
 it("refuses to start with a data directory on a file system without hard links", async ({ skip }) => {
   const cluster = await LiveCluster.create("redis: { port: BASE, replicas: 2, dataDir: disk }\n");

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
-import { generateIdentity } from "../../support/age-keys.ts";
+import { generateIdentity } from "../../support/recovery/age-keys.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { openTerminal } from "../../support/terminal-session.ts";
+import { openTerminal } from "../../support/attacks/terminal-session.ts";
 import { loadTopology } from "../../../src/config/load-topology.ts";
 
 const [ENTER, DOWN, CTRL_C] = ["\r", "\u001B[B", "\u0003"];

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { createPasswordAccess } from "../../support/security-fixtures.ts";
+import { createPasswordAccess } from "../../support/fixtures/security-fixtures.ts";
 import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { once } from "node:events";
 import {

@@ -2,13 +2,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import type { StatusJson } from "../../../src/cluster/status-json.ts";
+import type { StatusJson } from "../../../src/cluster/status/status-json.ts";
 import { STATE_FORMAT_VERSION } from "../../../src/state/state-format.ts";
 import { queryInfoField } from "../../faults/checker/inspect-servers.ts";
 import { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
 import { LoopbackCluster } from "../../faults/crash-points/loopback-cluster.ts";
 import type { ProcessCluster } from "../../faults/crash-points/process-cluster.ts";
-import { requireSuccess } from "../../support/test-hosts.ts";
+import { requireSuccess } from "../../support/hosts/test-hosts.ts";
 
 const YAML = `redis: { config: {} }
 sentinel: { downAfter: 20s, failoverTimeout: 10s }

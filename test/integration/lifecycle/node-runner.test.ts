@@ -12,8 +12,8 @@ import { buildNodeRunnerEnv } from "../../../src/render/node-start-env.ts";
 import { requireBinary } from "../../../src/runtimes/control-plane/processes/binaries.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
-import { watchSentinels } from "../../support/watch-sentinels.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { watchSentinels } from "../../support/clusters/watch-sentinels.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 /**

@@ -2,7 +2,7 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { readStateDirMarker } from "../../../src/state/state-marker.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 

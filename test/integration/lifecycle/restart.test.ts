@@ -12,8 +12,8 @@ import type { RestartPlan } from "../../../src/features/lifecycle/plan-restart.t
 import { restartOperation } from "../../../src/features/lifecycle/restart.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { reserveTestPorts, LiveCluster } from "../../support/live-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
-import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
+import { overrideRuntimePart } from "../../support/fakes/fake-runtime.ts";
 
 let cluster: LiveCluster;
 

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { reinitReplica } from "../../../src/features/lifecycle/reinit.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { waitForKeyInAof, waitForRecordedPositions } from "../../support/persisted-state.ts";
+import { waitForKeyInAof, waitForRecordedPositions } from "../../support/clusters/persisted-state.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;

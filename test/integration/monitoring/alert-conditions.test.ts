@@ -15,7 +15,7 @@ import {
   waitForAlertsToFire,
   waitForAlertsToResolve,
   createMonitoredCluster,
-} from "../../support/monitored-cluster.ts";
+} from "../../support/clusters/monitored-cluster.ts";
 import { KEY_COUNT_BASELINE_RECORD, getScheduledRunRecord } from "../../../src/state/state-records.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { reloadNodeCertificate } from "../../../src/engine/actions/node-settings.ts";

@@ -4,7 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { parse, stringify } from "yaml";
-import { WRITE_FAILURE_CAUSES, type WriteFailureCause } from "../../../src/cluster/availability.ts";
+import {
+  WRITE_FAILURE_CAUSES,
+  type WriteFailureCause,
+} from "../../../src/cluster/availability/availability.ts";
 import { requireMonitoring } from "../../../src/config/aux-services.ts";
 import { parseTopology } from "../../../src/config/load-topology.ts";
 import { ALERT_TEMPLATES } from "../../../src/render/monitoring/alert-rules.ts";

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
-import { startWebhookSink } from "../../support/notification-sinks.ts";
+import { createMonitoredCluster } from "../../support/clusters/monitored-cluster.ts";
+import { startWebhookSink } from "../../support/fakes/notification-sinks.ts";
 
 const SECRET = "0123456789abcdef0123456789abcdef";
 

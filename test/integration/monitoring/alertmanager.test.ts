@@ -7,8 +7,12 @@ import { awaitAuxServices } from "../../../src/engine/actions/aux-service-steps.
 import { requirePrometheus } from "../../../src/features/monitoring/prometheus-api.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { startSmtpSink, startWebhookSink, type NotificationSink } from "../../support/notification-sinks.ts";
-import { waitForAlertsToFire, createMonitoredCluster } from "../../support/monitored-cluster.ts";
+import {
+  startSmtpSink,
+  startWebhookSink,
+  type NotificationSink,
+} from "../../support/fakes/notification-sinks.ts";
+import { waitForAlertsToFire, createMonitoredCluster } from "../../support/clusters/monitored-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const TOKEN = "nobody-elses";

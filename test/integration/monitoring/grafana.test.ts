@@ -4,7 +4,7 @@ import { delimiter, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
 import { runVedetteWithEnv } from "../../support/cli.ts";
-import { installFakeGrafana } from "../../support/fake-grafana.ts";
+import { installFakeGrafana } from "../../support/fakes/fake-grafana.ts";
 import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

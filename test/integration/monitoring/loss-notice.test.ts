@@ -3,9 +3,15 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
-import { crashHost, MASTER, runOrFail, waitForObservation, writeKeys } from "../../support/host-crash.ts";
-import { createMonitoredCluster, waitForAlertsToResolve } from "../../support/monitored-cluster.ts";
-import { startWebhookSink } from "../../support/notification-sinks.ts";
+import {
+  crashHost,
+  MASTER,
+  runOrFail,
+  waitForObservation,
+  writeKeys,
+} from "../../support/faults/host-crash.ts";
+import { createMonitoredCluster, waitForAlertsToResolve } from "../../support/clusters/monitored-cluster.ts";
+import { startWebhookSink } from "../../support/fakes/notification-sinks.ts";
 
 it("sends one notification for a power cut, with the key counts and the command that compares a copy", async () => {
   const hook = await startWebhookSink();

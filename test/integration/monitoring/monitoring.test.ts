@@ -25,7 +25,7 @@ import {
   listFiringAlerts,
   waitForAlertsToResolve,
   createMonitoredCluster,
-} from "../../support/monitored-cluster.ts";
+} from "../../support/clusters/monitored-cluster.ts";
 import { inspectAuxServices } from "../../../src/runtimes/interface/aux-service-host.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

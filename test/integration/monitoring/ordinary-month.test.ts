@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
-import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
-import { startWebhookSink } from "../../support/notification-sinks.ts";
-import { liveOrdinaryMonth, MONTH_REDIS_CONFIG, MONTH_YAML } from "../../support/ordinary-month.ts";
+import { createMonitoredCluster } from "../../support/clusters/monitored-cluster.ts";
+import { startWebhookSink } from "../../support/fakes/notification-sinks.ts";
+import { liveOrdinaryMonth, MONTH_REDIS_CONFIG, MONTH_YAML } from "../../support/load/ordinary-month.ts";
 import { getLocalAccess } from "../../workload/read-access.ts";
 
 it(

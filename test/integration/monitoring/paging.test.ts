@@ -4,8 +4,8 @@ import { describe, it, type TestContext } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
 import { fetchClusterAlerts, requirePrometheus } from "../../../src/features/monitoring/prometheus-api.ts";
 import { MEDIUM_DOWN_AFTER_YAML, reserveTestPorts, type LiveCluster } from "../../support/live-cluster.ts";
-import { createMonitoredCluster, listFiringAlerts } from "../../support/monitored-cluster.ts";
-import { startWebhookSink } from "../../support/notification-sinks.ts";
+import { createMonitoredCluster, listFiringAlerts } from "../../support/clusters/monitored-cluster.ts";
+import { startWebhookSink } from "../../support/fakes/notification-sinks.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 /** Covers the alerts with a `for` of 2 minutes, the time to detect a fault, and `group_wait`. */

@@ -8,7 +8,7 @@ import { findInvocations } from "../../commands-in-docs.ts";
 import { parseMarkdownPage } from "../../markdown.ts";
 import { readRepoFile, repoRoot } from "../../repo-files.ts";
 import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
-import { readPageSteps, toComparableLines, type PageStep } from "../../support/page-steps.ts";
+import { readPageSteps, toComparableLines, type PageStep } from "../../support/pages/page-steps.ts";
 
 const execFile = promisify(execFileCallback);
 

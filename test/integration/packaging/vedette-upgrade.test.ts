@@ -4,8 +4,8 @@ import { STATE_FORMAT_VERSION } from "../../../src/state/state-format.ts";
 import { readStateDirMarker } from "../../../src/state/state-marker.ts";
 import { runVedetteAsync, waitForHealthSuccess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { PreviousBuild } from "../../support/previous-build.ts";
-import { expectUpgradeWithoutOutage, UPGRADE_YAML } from "../../support/upgrade-trial.ts";
+import { PreviousBuild } from "../../support/servers/previous-build.ts";
+import { expectUpgradeWithoutOutage, UPGRADE_YAML } from "../../support/servers/upgrade-trial.ts";
 import { getLocalAccess } from "../../workload/read-access.ts";
 
 it("takes over a running cluster from the last release without interrupting writes", async () => {

@@ -4,8 +4,8 @@ import { getConnectTarget } from "../../../src/config/topology.ts";
 import { fetchClusterAlerts } from "../../../src/features/monitoring/prometheus-api.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LOW_MAXCLIENTS_YAML } from "../../support/live-cluster.ts";
-import { LoadClients } from "../../support/main-thread-loads.ts";
-import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
+import { LoadClients } from "../../support/load/main-thread-loads.ts";
+import { createMonitoredCluster } from "../../support/clusters/monitored-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 interface Status {

@@ -9,18 +9,18 @@ import {
   getLikelyClients,
   listLoadItems,
   type LoadItem,
-} from "../../../src/cluster/load-causes.ts";
-import type { ActivityReport } from "../../../src/cluster/node-activity-report.ts";
+} from "../../../src/cluster/resources/load-causes.ts";
+import type { ActivityReport } from "../../../src/cluster/resources/node-activity-report.ts";
 import { getConnectTarget } from "../../../src/config/topology.ts";
 import { requireNode } from "../../../src/engine/context.ts";
 import { ActivitySampler } from "../../../src/features/resource-usage/activity/sample-activity.ts";
 import { ActivityMeter } from "../../../src/features/resource-usage/activity/activity-meter.ts";
-import { buildDefaultCluster, FIXTURE_NOW } from "../../support/cluster-builder.ts";
-import { REDIS_8, VALKEY_9 } from "../../support/current-servers.ts";
+import { buildDefaultCluster, FIXTURE_NOW } from "../../support/fixtures/cluster-builder.ts";
+import { REDIS_8, VALKEY_9 } from "../../support/servers/current-servers.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { LoadClients } from "../../support/main-thread-loads.ts";
-import { LOAD_SCENARIOS, subscribeToPatterns } from "../../support/main-thread-scenarios.ts";
-import { StandaloneServer } from "../../support/standalone-server.ts";
+import { LoadClients } from "../../support/load/main-thread-loads.ts";
+import { LOAD_SCENARIOS, subscribeToPatterns } from "../../support/load/main-thread-scenarios.ts";
+import { StandaloneServer } from "../../support/servers/standalone-server.ts";
 
 const getName = (item: LoadItem) => ("cause" in item ? item.cause.kind : item.command.name);
 

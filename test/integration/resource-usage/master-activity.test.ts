@@ -15,9 +15,9 @@ import { connect, type RedisCommand, type RedisConnection } from "../../../src/r
 import { MASTER_ACTIVITY_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
-import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
-import { LoadClients } from "../../support/main-thread-loads.ts";
-import { subscribeToPatterns } from "../../support/main-thread-scenarios.ts";
+import { createMonitoredCluster } from "../../support/clusters/monitored-cluster.ts";
+import { LoadClients } from "../../support/load/main-thread-loads.ts";
+import { subscribeToPatterns } from "../../support/load/main-thread-scenarios.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

@@ -12,9 +12,9 @@ import { requireNode } from "../../../src/engine/context.ts";
 import type { RedisCommand } from "../../../src/redis/connection.ts";
 import { encodeRespCommand, openSocket } from "../../../src/redis/replication-stream.ts";
 import { runVedetteAsync, runVedetteInProcess } from "../../support/cli.ts";
-import { getSelectedServer } from "../../support/current-servers.ts";
+import { getSelectedServer } from "../../support/servers/current-servers.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster } from "../../support/live-cluster.ts";
-import { MASTER, readTop, runFirstCommand, write } from "../../support/memory-trials.ts";
+import { MASTER, readTop, runFirstCommand, write } from "../../support/load/memory-trials.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

@@ -5,10 +5,10 @@ import { expect, it, onTestFinished } from "vitest";
 import { listAllNodes } from "../../../src/config/topology.ts";
 import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../../src/state/state-records.ts";
-import { tryNodeCommand } from "../../support/access-probes.ts";
+import { tryNodeCommand } from "../../support/attacks/access-probes.ts";
 import { runVedetteAsync, spawnVedette } from "../../support/cli.ts";
 import { LiveCluster, NO_AUTH_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const RESTART = ["restart", "--all-at-once", "--yes"];

@@ -14,8 +14,8 @@ import {
   ACL_USERS,
   getAclUserName,
 } from "../../../src/config/acl-users.ts";
-import { EXPECTED_PERMISSIONS, type CommandPermissions } from "../../support/command-permissions.ts";
-import { createUniformPasswords } from "../../support/security-fixtures.ts";
+import { EXPECTED_PERMISSIONS, type CommandPermissions } from "../../support/attacks/command-permissions.ts";
+import { createUniformPasswords } from "../../support/fixtures/security-fixtures.ts";
 import { getAclContext } from "../../../src/config/server-user.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
@@ -141,7 +141,7 @@ describe.each(["redis", "sentinel"] as const)("ACL permissions on a %s node", (k
       const expected = expectedUsers.get(name);
       if (expected === actual) return [];
       return expected === undefined
-        ? `Redis ${version} has the unclassified command ${name}: list the users that need it in test/support/command-permissions.ts (currently allowed: ${actual || "none"}), and update config/acl-users.ts to match`
+        ? `Redis ${version} has the unclassified command ${name}: list the users that need it in test/support/attacks/command-permissions.ts (currently allowed: ${actual || "none"}), and update config/acl-users.ts to match`
         : `${name}: allowed for ${actual || "no user"}, expected ${expected || "no user"}`;
     });
     expect(mismatches).toEqual([]);

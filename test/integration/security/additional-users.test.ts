@@ -6,7 +6,7 @@ import { parseDocument } from "yaml";
 import { getConnectTarget, listAllNodes } from "../../../src/config/topology.ts";
 import type { AclUserReport } from "../../../src/features/security/acl-report.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
-import { tryNodeCommand } from "../../support/access-probes.ts";
+import { tryNodeCommand } from "../../support/attacks/access-probes.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { requireNode } from "../../../src/engine/context.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { runOrFail } from "../../support/host-crash.ts";
+import { runOrFail } from "../../support/faults/host-crash.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 
 const [SENTINEL, REPLICA] = ["redis-sentinel-1", "redis-slave-1"];

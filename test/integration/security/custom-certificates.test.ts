@@ -11,7 +11,7 @@ import {
   SUPPLIED_CERTIFICATE_YAML,
   writeCertificateFiles,
   type ChainOptions,
-} from "../../support/certificate-chain.ts";
+} from "../../support/tls/certificate-chain.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

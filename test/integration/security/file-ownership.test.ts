@@ -19,7 +19,11 @@ import { openCluster } from "../../../src/client/observed-cluster.ts";
 import { loadTopology } from "../../../src/config/load-topology.ts";
 import { copyPackageTo } from "../../support/cli.ts";
 import { reserveTestPorts } from "../../support/live-cluster.ts";
-import { openTerminal, PRINT_PENDING_INPUT, TYPE_INTO_TERMINALS } from "../../support/terminal-session.ts";
+import {
+  openTerminal,
+  PRINT_PENDING_INPUT,
+  TYPE_INTO_TERMINALS,
+} from "../../support/attacks/terminal-session.ts";
 
 const [ROOT, OWNER, OTHER] = [0, 65_534, 65_533];
 

@@ -9,8 +9,8 @@ import { requireNode } from "../../../src/engine/context.ts";
 import { listAllNodes, getConnectTarget } from "../../../src/config/topology.ts";
 import { getSecretFilePath } from "../../../src/config/settings/security-settings.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
-import { isNonRoot, ForeignListener } from "../../support/foreign-listener.ts";
-import { FakeRedis } from "../../support/fake-redis.ts";
+import { isNonRoot, ForeignListener } from "../../support/faults/foreign-listener.ts";
+import { FakeRedis } from "../../support/fakes/fake-redis.ts";
 import { reserveTestPorts, LiveCluster } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

@@ -11,8 +11,8 @@ import { listAllNodes, getConnectTarget, type ClusterNode } from "../../../src/c
 import { ACL_USERS, type AclUser } from "../../../src/config/acl-users.ts";
 import { waitForHealthSuccess, runVedetteSync, spawnVedette } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { tryNodeCommand } from "../../support/access-probes.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { tryNodeCommand } from "../../support/attacks/access-probes.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;

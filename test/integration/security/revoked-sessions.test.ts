@@ -10,7 +10,7 @@ import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 async function startCluster(yaml: string): Promise<LiveCluster> {

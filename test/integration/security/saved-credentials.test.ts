@@ -5,11 +5,11 @@ import { expect, it, onTestFinished } from "vitest";
 import { loadSavedCredentials } from "../../../src/features/credentials/load-credentials.ts";
 import { DirectoryBackupStore } from "../../../src/data/store/directory-store.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
-import { withBackupLine } from "../../support/backup-yaml.ts";
+import { withBackupLine } from "../../support/recovery/backup-yaml.ts";
 
 const NODES_YAML = `redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL_YAML}`;
 const SECURITY_YAML = `security:

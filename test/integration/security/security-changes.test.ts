@@ -8,10 +8,10 @@ import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { listAllNodes, type ClusterNode } from "../../../src/config/topology.ts";
 import { listAuxServices } from "../../../src/config/aux-services.ts";
 import { runVedetteSync } from "../../support/cli.ts";
-import { readGuideExamples } from "../../support/client-guides.ts";
+import { readGuideExamples } from "../../support/client-examples/client-guides.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { tryNodeCommand, sendPlaintextProbe } from "../../support/access-probes.ts";
-import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
+import { tryNodeCommand, sendPlaintextProbe } from "../../support/attacks/access-probes.ts";
+import { createMonitoredCluster } from "../../support/clusters/monitored-cluster.ts";
 
 describe("changing the security settings of a running cluster", () => {
   it("refuses an edited password file in up and restart, and applies it with restart --all-at-once", async () => {

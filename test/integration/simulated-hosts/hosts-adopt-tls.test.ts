@@ -8,10 +8,10 @@ import { listAllNodes } from "../../../src/config/topology.ts";
 import { queryNode } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
-import { issueCertificateChain, writeCertificateFiles } from "../../support/certificate-chain.ts";
-import { waitForText } from "../../support/external-deployment.ts";
-import { LoopbackHosts } from "../../support/loopback-hosts.ts";
-import { OLD_PASSWORD, TlsDeployment } from "../../support/tls-deployment.ts";
+import { issueCertificateChain, writeCertificateFiles } from "../../support/tls/certificate-chain.ts";
+import { waitForText } from "../../support/servers/external-deployment.ts";
+import { LoopbackHosts } from "../../support/hosts/loopback-hosts.ts";
+import { OLD_PASSWORD, TlsDeployment } from "../../support/servers/tls-deployment.ts";
 
 async function supplyCertificates(): Promise<string> {
   const dir = await mkdtemp(join(tmpdir(), "vedette-supplied-"));

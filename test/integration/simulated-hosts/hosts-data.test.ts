@@ -1,7 +1,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
-import { listConvergenceIssues } from "../../../src/cluster/convergence.ts";
+import { listConvergenceIssues } from "../../../src/cluster/availability/convergence.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { getBackupDir } from "../../../src/config/topology.ts";
 import { queryNode, requireNode, withNodeConnection } from "../../../src/engine/context.ts";
@@ -11,7 +11,7 @@ import { getSupervisorLock } from "../../../src/runtimes/control-plane/superviso
 import { readFailoverLog, updateFailoverLog } from "../../../src/state/failover-log.ts";
 import { readLostWrites } from "../../../src/state/lost-writes-store.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
-import { LoopbackHosts } from "../../support/loopback-hosts.ts";
+import { LoopbackHosts } from "../../support/hosts/loopback-hosts.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let hosts: LoopbackHosts;

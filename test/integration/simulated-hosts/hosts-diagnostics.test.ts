@@ -2,10 +2,10 @@ import { once } from "node:events";
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from "vitest";
-import type { StatusJson } from "../../../src/cluster/status-json.ts";
+import type { StatusJson } from "../../../src/cluster/status/status-json.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
 import { spawnVedette, waitForHealthSuccess } from "../../support/cli.ts";
-import { LoopbackHosts } from "../../support/loopback-hosts.ts";
+import { LoopbackHosts } from "../../support/hosts/loopback-hosts.ts";
 import { unpackArchive } from "../../support/unpack-archive.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 

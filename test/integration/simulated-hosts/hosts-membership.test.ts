@@ -5,7 +5,7 @@ import { listAllNodes } from "../../../src/config/topology.ts";
 import { queryNode } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
-import { LoopbackHosts } from "../../support/loopback-hosts.ts";
+import { LoopbackHosts } from "../../support/hosts/loopback-hosts.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const A = { ssh: "a", address: "127.0.0.2" };

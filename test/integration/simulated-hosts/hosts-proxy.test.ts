@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { StatusJson } from "../../../src/cluster/status-json.ts";
+import type { StatusJson } from "../../../src/cluster/status/status-json.ts";
 import { identifyProxyBackend, listRunningProxyAddresses } from "../../../src/engine/proxy-probe.ts";
-import { LoopbackHosts } from "../../support/loopback-hosts.ts";
+import { LoopbackHosts } from "../../support/hosts/loopback-hosts.ts";
 
 describe("the proxies of plain hosts", () => {
   let hosts: LoopbackHosts;

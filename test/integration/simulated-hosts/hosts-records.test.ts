@@ -5,8 +5,8 @@ import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
 import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { FAILOVER_PAUSE_RECORD, SWITCHOVER_SCHEDULE_RECORD } from "../../../src/state/state-records.ts";
-import { LoopbackHosts } from "../../support/loopback-hosts.ts";
-import { asScheduledJob } from "../../support/scheduled-job.ts";
+import { LoopbackHosts } from "../../support/hosts/loopback-hosts.ts";
+import { asScheduledJob } from "../../support/recovery/scheduled-job.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let hosts: LoopbackHosts;

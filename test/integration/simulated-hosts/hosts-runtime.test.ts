@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
-import { listConvergenceIssues } from "../../../src/cluster/convergence.ts";
-import { selectLeadHost } from "../../../src/cluster/lead-supervisor.ts";
+import { listConvergenceIssues } from "../../../src/cluster/availability/convergence.ts";
+import { selectLeadHost } from "../../../src/cluster/status/lead-supervisor.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { queryNode, requireNode, withNodeConnection } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
@@ -13,7 +13,7 @@ import {
   listenOnBindEntry,
 } from "../../../src/runtimes/hosts/agent-transport.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
-import { LoopbackHosts } from "../../support/loopback-hosts.ts";
+import { LoopbackHosts } from "../../support/hosts/loopback-hosts.ts";
 import { waitFor, WaitTimeoutError } from "../../support/wait-timeout.ts";
 
 let hosts: LoopbackHosts;

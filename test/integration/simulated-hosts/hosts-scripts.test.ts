@@ -7,7 +7,7 @@ import { tryReadText } from "../../../src/base/file-reads.ts";
 import type { Finding } from "../../../src/cluster/finding.ts";
 import { listAllNodes } from "../../../src/config/topology.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
-import { LoopbackHosts } from "../../support/loopback-hosts.ts";
+import { LoopbackHosts } from "../../support/hosts/loopback-hosts.ts";
 
 let hosts: LoopbackHosts;
 

@@ -8,7 +8,7 @@ import { gzipSync } from "node:zlib";
 import { expect, it } from "vitest";
 import type { ArchiveChain } from "../../../src/data/archive/format/archive-chain.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 import {
@@ -19,7 +19,7 @@ import {
   SourceSite,
   waitForProgress,
   waitForSameData,
-} from "../../support/two-sites.ts";
+} from "../../support/recovery/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 /** Adds a segment to the chain of a source that has stopped. Returns the path of its file. */

@@ -1,6 +1,12 @@
 import { expect, it } from "vitest";
 import { runVedetteAsync } from "../../support/cli.ts";
-import { callMaster, editConfig, runAt, SourceSite, waitForSameData } from "../../support/two-sites.ts";
+import {
+  callMaster,
+  editConfig,
+  runAt,
+  SourceSite,
+  waitForSameData,
+} from "../../support/recovery/two-sites.ts";
 
 it("replaces a cluster's data with a source's only with --replace-data, and says so in the plan", async () => {
   const site = await SourceSite.start();

@@ -14,7 +14,7 @@ import {
   toAccess,
   waitForProgress,
   waitForSameData,
-} from "../../support/two-sites.ts";
+} from "../../support/recovery/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { getReceipt } from "../../workload/actions.ts";
 import { requireMaster, withServer } from "../../workload/cluster-access.ts";

@@ -4,7 +4,7 @@ import { DAY_MS } from "../../../src/base/units.ts";
 import { withArchiveLock } from "../../../src/data/archive/write/archive-run.ts";
 import { writeAofChainManifest } from "../../../src/data/archive/format/chain-store.ts";
 import { openBackupStore } from "../../../src/data/store/open-store.ts";
-import { readAllTypes, writeAllTypes } from "../../support/all-types.ts";
+import { readAllTypes, writeAllTypes } from "../../support/recovery/all-types.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 import {
@@ -15,7 +15,7 @@ import {
   SourceSite,
   waitForProgress,
   waitForSameData,
-} from "../../support/two-sites.ts";
+} from "../../support/recovery/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let round = 0;

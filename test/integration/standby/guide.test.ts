@@ -5,10 +5,10 @@ import { expect, it, onTestFinished } from "vitest";
 import { parse, stringify } from "yaml";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { removeTree } from "../../../src/state/state-files.ts";
-import { generateIdentity, identityToRecipient } from "../../support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { readBlocks } from "../../support/recovery-guides.ts";
+import { readBlocks } from "../../support/recovery/recovery-guides.ts";
 import {
   callMaster,
   editConfig,
@@ -16,7 +16,7 @@ import {
   SourceSite,
   waitForProgress,
   waitForSameData,
-} from "../../support/two-sites.ts";
+} from "../../support/recovery/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const SECTION = "Keep a standby at a second site";

@@ -8,7 +8,13 @@ import { openBackupStore } from "../../../src/data/store/open-store.ts";
 import type { PromotionResult } from "../../../src/features/standby/promote.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
-import { callMaster, runAt, SourceSite, waitForProgress, waitForSameData } from "../../support/two-sites.ts";
+import {
+  callMaster,
+  runAt,
+  SourceSite,
+  waitForProgress,
+  waitForSameData,
+} from "../../support/recovery/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const promote = async (standby: LiveCluster, ...flags: string[]): Promise<PromotionResult> =>

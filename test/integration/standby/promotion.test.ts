@@ -14,7 +14,7 @@ import {
   SourceSite,
   waitForProgress,
   waitForSameData,
-} from "../../support/two-sites.ts";
+} from "../../support/recovery/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const promote = async (standby: LiveCluster, ...flags: string[]): Promise<PromotionResult> =>

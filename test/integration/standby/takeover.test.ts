@@ -7,7 +7,13 @@ import { formatOriginName } from "../../../src/data/catalog/backup-ownership.ts"
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { callMaster, editConfig, runAt, SourceSite, waitForSameData } from "../../support/two-sites.ts";
+import {
+  callMaster,
+  editConfig,
+  runAt,
+  SourceSite,
+  waitForSameData,
+} from "../../support/recovery/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const getFullName = async ({ topology, runtime }: LiveCluster) =>

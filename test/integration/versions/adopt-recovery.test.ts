@@ -6,13 +6,13 @@ import { withLease } from "../../../src/engine/context.ts";
 import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS } from "../../support/current-servers.ts";
+import { CURRENT_SERVERS } from "../../support/servers/current-servers.ts";
 import {
   ExternalServer,
   formatAddressList,
   runCliWithPassword,
   waitForText,
-} from "../../support/external-deployment.ts";
+} from "../../support/servers/external-deployment.ts";
 import { LiveCluster, MEDIUM_DOWN_AFTER_YAML, NO_AUTH_YAML } from "../../support/live-cluster.ts";
 
 const PASSWORD = "old-admin";

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { connect } from "../../../src/redis/connection.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS } from "../../support/current-servers.ts";
-import { ExternalServer, waitForText } from "../../support/external-deployment.ts";
+import { CURRENT_SERVERS } from "../../support/servers/current-servers.ts";
+import { ExternalServer, waitForText } from "../../support/servers/external-deployment.ts";
 import {
   LiveCluster,
   NO_AUTH_YAML,

@@ -6,17 +6,17 @@ import { connect } from "../../../src/redis/connection.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { getConnectTarget } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS, REDIS_8 } from "../../support/current-servers.ts";
-import { probeAccess } from "../../support/access-probe.ts";
+import { CURRENT_SERVERS, REDIS_8 } from "../../support/servers/current-servers.ts";
+import { probeAccess } from "../../support/attacks/access-probe.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
-import { isNonRoot, ForeignListener } from "../../support/foreign-listener.ts";
+import { isNonRoot, ForeignListener } from "../../support/faults/foreign-listener.ts";
 import {
   ExternalServer,
   startFakeSentinel,
   formatAddressList,
   runCliWithPassword,
   waitForText,
-} from "../../support/external-deployment.ts";
+} from "../../support/servers/external-deployment.ts";
 
 const ACL = "security: { auth: acl }\n";
 const PASSWORD = "old-admin";

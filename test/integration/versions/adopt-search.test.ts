@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { listCopies, MASTER, runOrFail } from "../../support/host-crash.ts";
+import { listCopies, MASTER, runOrFail } from "../../support/faults/host-crash.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
-import { StandaloneServer } from "../../support/standalone-server.ts";
+import { StandaloneServer } from "../../support/servers/standalone-server.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 /** From Debian's redis-redisearch. */

@@ -11,10 +11,14 @@ import {
   issueCertificateChain,
   SUPPLIED_CERTIFICATE_YAML,
   writeCertificateFiles,
-} from "../../support/certificate-chain.ts";
-import { ExternalServer, runCliWithPassword, waitForText } from "../../support/external-deployment.ts";
+} from "../../support/tls/certificate-chain.ts";
+import {
+  ExternalServer,
+  runCliWithPassword,
+  waitForText,
+} from "../../support/servers/external-deployment.ts";
 import { LiveCluster, ONE_SENTINEL_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
-import { OLD_PASSWORD, TlsDeployment } from "../../support/tls-deployment.ts";
+import { OLD_PASSWORD, TlsDeployment } from "../../support/servers/tls-deployment.ts";
 
 const SMALL_YAML = `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}`;
 const HOUR_MS = 3_600_000;

@@ -2,19 +2,23 @@ import { hash, randomUUID } from "node:crypto";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import type { StatusJson } from "../../../src/cluster/status-json.ts";
+import type { StatusJson } from "../../../src/cluster/status/status-json.ts";
 import { getTlsFiles } from "../../../src/config/settings/security-settings.ts";
 import { listAllNodes } from "../../../src/config/topology.ts";
 import { withLease } from "../../../src/engine/context.ts";
 import { rollBackAdoption } from "../../../src/features/adopt/adoption-rollback.ts";
 import { readCurrentCredentials } from "../../../src/data/catalog/save-credentials.ts";
 import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
-import { tryNodeCommand } from "../../support/access-probes.ts";
-import { issueCertificateChain, writeCertificateFiles } from "../../support/certificate-chain.ts";
-import { formatAddressList, runCliWithPassword, waitForText } from "../../support/external-deployment.ts";
+import { tryNodeCommand } from "../../support/attacks/access-probes.ts";
+import { issueCertificateChain, writeCertificateFiles } from "../../support/tls/certificate-chain.ts";
+import {
+  formatAddressList,
+  runCliWithPassword,
+  waitForText,
+} from "../../support/servers/external-deployment.ts";
 import { LiveCluster, ONE_SENTINEL_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
-import { OLD_PASSWORD, TlsDeployment } from "../../support/tls-deployment.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { OLD_PASSWORD, TlsDeployment } from "../../support/servers/tls-deployment.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 
 const SMALL_YAML = `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}`;
 const OLD_USER = `shop on #${hash("sha256", "secret")} ~* &* +@all`;

@@ -18,11 +18,11 @@ import {
   NO_AUTH_YAML,
   ONE_SENTINEL_YAML,
 } from "../../support/live-cluster.ts";
-import { isNonRoot, ForeignListener } from "../../support/foreign-listener.ts";
-import { formatAddressList } from "../../support/external-deployment.ts";
-import { StandaloneServer } from "../../support/standalone-server.ts";
-import { tryNodeCommand } from "../../support/access-probes.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { isNonRoot, ForeignListener } from "../../support/faults/foreign-listener.ts";
+import { formatAddressList } from "../../support/servers/external-deployment.ts";
+import { StandaloneServer } from "../../support/servers/standalone-server.ts";
+import { tryNodeCommand } from "../../support/attacks/access-probes.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster | null = null;

@@ -6,9 +6,9 @@ import { readAofChainCatalog } from "../../../src/data/archive/format/chain-stor
 import { loadBackupOwnerIdentity } from "../../../src/data/catalog/backup-ownership.ts";
 import type { BackupManifest } from "../../../src/data/catalog/backup-manifest.ts";
 import { DirectoryBackupStore } from "../../../src/data/store/directory-store.ts";
-import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";
+import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/recovery/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS, REDIS_8 } from "../../support/current-servers.ts";
+import { CURRENT_SERVERS, REDIS_8 } from "../../support/servers/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { listProcessesUsingDir } from "../../support/processes.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { installStandInModules, type ModuleInstallation } from "../../support/stand-in-modules.ts";
-import { callMaster, editConfig, runAt } from "../../support/two-sites.ts";
+import { installStandInModules, type ModuleInstallation } from "../../support/servers/stand-in-modules.ts";
+import { callMaster, editConfig, runAt } from "../../support/recovery/two-sites.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const ACL_YAML = "security: { auth: acl }\n";

@@ -10,10 +10,10 @@ import { prioritizeReplicaForPromotion } from "../../../src/features/failover/sw
 import { SWITCHOVER_RECORD } from "../../../src/state/switchover-record.ts";
 import { switchover } from "../../../src/features/failover/switchover/switchover.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { VALKEY_9 } from "../../support/current-servers.ts";
-import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { VALKEY_9 } from "../../support/servers/current-servers.ts";
+import { overrideRuntimePart } from "../../support/fakes/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 /** A short hello period shortens the cooldown between two switchovers. */

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
-import { INSTALLED_SERVERS, REDIS_8 } from "../../support/current-servers.ts";
+import { INSTALLED_SERVERS, REDIS_8 } from "../../support/servers/current-servers.ts";
 import { ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { connectMaster, runAt, SourceSite } from "../../support/two-sites.ts";
-import { listReasons } from "../../support/undo-cluster.ts";
-import { runInOwnSeconds } from "../../support/undo-period.ts";
+import { connectMaster, runAt, SourceSite } from "../../support/recovery/two-sites.ts";
+import { listReasons } from "../../support/undo/undo-cluster.ts";
+import { runInOwnSeconds } from "../../support/undo/undo-period.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 it("names the hash that a late HPERSIST damages on Redis 8.8, in a restore, an undo and a promotion", async () => {

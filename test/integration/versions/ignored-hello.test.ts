@@ -2,9 +2,9 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { runVedetteAsync } from "../../support/cli.ts";
-import { VALKEY_9 } from "../../support/current-servers.ts";
+import { VALKEY_9 } from "../../support/servers/current-servers.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 
 const MASTER = "redis-master";
 const YAML = "security: { auth: acl }\nredis: { port: BASE, replicas: 2 }\n";

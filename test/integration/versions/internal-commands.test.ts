@@ -1,8 +1,14 @@
 import { expect, it, onTestFinished } from "vitest";
 import { readRedisCommandTable } from "../../../src/redis/command-table.ts";
-import { installStandInModules } from "../../support/stand-in-modules.ts";
-import { callMaster, connectMaster, runAt, SourceSite, waitForSameData } from "../../support/two-sites.ts";
-import { runInOwnSeconds } from "../../support/undo-period.ts";
+import { installStandInModules } from "../../support/servers/stand-in-modules.ts";
+import {
+  callMaster,
+  connectMaster,
+  runAt,
+  SourceSite,
+  waitForSameData,
+} from "../../support/recovery/two-sites.ts";
+import { runInOwnSeconds } from "../../support/undo/undo-period.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 async function startSource() {

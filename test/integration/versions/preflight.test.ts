@@ -8,14 +8,19 @@ import { connect } from "../../../src/redis/connection.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
 import { requireBinary } from "../../../src/runtimes/control-plane/processes/binaries.ts";
-import { readAllTypes, writeAllTypes } from "../../support/all-types.ts";
+import { readAllTypes, writeAllTypes } from "../../support/recovery/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS, REDIS_8, VALKEY_9, type CurrentServer } from "../../support/current-servers.ts";
+import {
+  CURRENT_SERVERS,
+  REDIS_8,
+  VALKEY_9,
+  type CurrentServer,
+} from "../../support/servers/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL_YAML, NO_AUTH_YAML } from "../../support/live-cluster.ts";
-import { installFakeNextVersion } from "../../support/fake-next-version.ts";
-import { runCliWithPassword, waitForText } from "../../support/external-deployment.ts";
-import { StandaloneServer } from "../../support/standalone-server.ts";
-import { tryNodeCommand } from "../../support/access-probes.ts";
+import { installFakeNextVersion } from "../../support/servers/fake-next-version.ts";
+import { runCliWithPassword, waitForText } from "../../support/servers/external-deployment.ts";
+import { StandaloneServer } from "../../support/servers/standalone-server.ts";
+import { tryNodeCommand } from "../../support/attacks/access-probes.ts";
 
 const TWO_NODES = "redis: { port: BASE, replicas: 1 }\n";
 

@@ -14,10 +14,14 @@ import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import { parseAofManifest } from "../../../src/redis/aof-manifest.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { VALKEY_9 } from "../../support/current-servers.ts";
-import { ExternalServer, runCliWithPassword, waitForText } from "../../support/external-deployment.ts";
+import { VALKEY_9 } from "../../support/servers/current-servers.ts";
+import {
+  ExternalServer,
+  runCliWithPassword,
+  waitForText,
+} from "../../support/servers/external-deployment.ts";
 import { LiveCluster, NO_AUTH_YAML, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { startTamperingProxy } from "../../support/tampering-proxy.ts";
+import { startTamperingProxy } from "../../support/attacks/tampering-proxy.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const REPLICA = "redis-slave-1";

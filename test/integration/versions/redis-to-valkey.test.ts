@@ -2,14 +2,14 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { EXTERNAL_MASTER_RECORD } from "../../../src/state/adoption-records.ts";
-import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";
+import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/recovery/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { REDIS_8, VALKEY_9 } from "../../support/current-servers.ts";
-import { runCliWithPassword, waitForText } from "../../support/external-deployment.ts";
+import { REDIS_8, VALKEY_9 } from "../../support/servers/current-servers.ts";
+import { runCliWithPassword, waitForText } from "../../support/servers/external-deployment.ts";
 import { LiveCluster, NO_AUTH_YAML, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { StandaloneServer } from "../../support/standalone-server.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { StandaloneServer } from "../../support/servers/standalone-server.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 
 const RELAXED = ", config: { rdb-version-check: relaxed }";
 const renderYaml = (config = RELAXED, security = NO_AUTH_YAML) =>

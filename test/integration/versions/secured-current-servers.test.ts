@@ -8,9 +8,9 @@ import type { ConfigValidationSandbox } from "../../../src/runtimes/interface/va
 import { requireRedisBinaries } from "../../../src/runtimes/control-plane/processes/binaries.ts";
 import { NO_SECRETS } from "../../../src/runtimes/interface/credentials.ts";
 import { parseTopology } from "../../../src/config/load-topology.ts";
-import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";
+import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/recovery/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS, REDIS_8, VALKEY_9 } from "../../support/current-servers.ts";
+import { CURRENT_SERVERS, REDIS_8, VALKEY_9 } from "../../support/servers/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 
 const DUAL_CHANNEL = "dual-channel-replication-enabled: yes, repl-diskless-load: swapdb";

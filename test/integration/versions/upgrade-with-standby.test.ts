@@ -4,10 +4,16 @@ import {
   issueCertificateChain,
   SUPPLIED_CERTIFICATE_YAML,
   writeCertificateFiles,
-} from "../../support/certificate-chain.ts";
+} from "../../support/tls/certificate-chain.ts";
 import { waitForHealthSuccess } from "../../support/cli.ts";
-import { CURRENT_SERVERS } from "../../support/current-servers.ts";
-import { editConfig, runAt, SourceSite, toAccess, waitForSameData } from "../../support/two-sites.ts";
+import { CURRENT_SERVERS } from "../../support/servers/current-servers.ts";
+import {
+  editConfig,
+  runAt,
+  SourceSite,
+  toAccess,
+  waitForSameData,
+} from "../../support/recovery/two-sites.ts";
 import { getReceipt } from "../../workload/actions.ts";
 import { requireMaster } from "../../workload/cluster-access.ts";
 import { isAcknowledged, listWrongKeys } from "../../workload/data-model.ts";

@@ -18,13 +18,13 @@ import { pollUntil } from "../../../src/base/clock.ts";
 import { requireNode } from "../../../src/engine/context.ts";
 import { upgradeOperation } from "../../../src/features/upgrade/upgrade.ts";
 import { requireBinary } from "../../../src/runtimes/control-plane/processes/binaries.ts";
-import { freezeForFirstObservation } from "../../support/transient-hang.ts";
+import { freezeForFirstObservation } from "../../support/faults/transient-hang.ts";
 import { runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
-import { writeSafetyCopy } from "../../support/safety-copies.ts";
+import { writeSafetyCopy } from "../../support/recovery/safety-copies.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { installFakeNextVersion } from "../../support/fake-next-version.ts";
-import { CURRENT_SERVERS } from "../../support/current-servers.ts";
-import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { installFakeNextVersion } from "../../support/servers/fake-next-version.ts";
+import { CURRENT_SERVERS } from "../../support/servers/current-servers.ts";
+import { TrackingWriter } from "../../support/load/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const PATH = process.env["PATH"] ?? "";

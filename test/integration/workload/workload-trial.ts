@@ -7,7 +7,7 @@ import { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
 import type { Stage } from "../../faults/crash-points/scenario.ts";
 import { withStage } from "../../faults/crash-points/with-stage.ts";
 import { runTrial, type Trial, type TrialResult } from "../../faults/trial-results.ts";
-import { getSelectedServer } from "../../support/current-servers.ts";
+import { getSelectedServer } from "../../support/servers/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import type { WorkloadShape } from "../../workload/application.ts";

@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { renderGuideDriver } from "../client-guides.ts";
-import { ExampleClient, type CommandLine } from "../example-client.ts";
+import { renderGuideDriver } from "./client-guides.ts";
+import { ExampleClient, type CommandLine } from "./example-client.ts";
 import { renderGoDriver, renderJavaDriver } from "./compiled-drivers.ts";
 import { LISTENER_DRIVERS } from "./listener-drivers.ts";
 

@@ -2,12 +2,12 @@ import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pollUntil } from "../../../src/base/clock.ts";
-import { listConvergenceIssues } from "../../../src/cluster/convergence.ts";
+import { listConvergenceIssues } from "../../../src/cluster/availability/convergence.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import type { NodeId, Topology } from "../../../src/config/topology.ts";
 import { withNodeConnection, type Context } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
-import type { ExampleClient } from "../example-client.ts";
+import type { ExampleClient } from "./example-client.ts";
 import { waitFor, WaitTimeoutError } from "../wait-timeout.ts";
 import { CLIENT_LIBRARIES, startExample, type LibraryInstallation } from "./client-libraries.ts";
 

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import type { CommandLine } from "../example-client.ts";
+import type { CommandLine } from "./example-client.ts";
 
 /**
  * How to run a recipe of `connect-info`. A driver submits jobs numbered from 0, and prints `sent N` once Redis has

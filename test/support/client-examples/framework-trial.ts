@@ -4,8 +4,8 @@ import { pollUntil } from "../../../src/base/clock.ts";
 import { listAdditionalUsers } from "../../../src/config/additional-users.ts";
 import { FRAMEWORK_RECIPES } from "../../../src/features/connect/recipes/framework-recipes.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
-import { createClientConfig } from "../client-configs.ts";
-import { ExampleClient, type CommandLine } from "../example-client.ts";
+import { createClientConfig } from "./client-configs.ts";
+import { ExampleClient, type CommandLine } from "./example-client.ts";
 import { formatNpmInstall, runBuildStep } from "./client-libraries.ts";
 import {
   causeFailover,

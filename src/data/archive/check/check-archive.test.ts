@@ -9,7 +9,7 @@ import {
 } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, it, vi } from "vitest";
-import { ArchiveFixture, CHAIN_START } from "../../../../test/support/archive-fixture.ts";
+import { ArchiveFixture, CHAIN_START } from "../../../../test/support/recovery/archive-fixture.ts";
 import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
 import { StoreAccessError } from "../../store/backup-store.ts";
 import { DamagedBackupError } from "../../store/checked-download.ts";

@@ -1,7 +1,7 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { ArchiveFixture, CHAIN_START } from "../../../../test/support/archive-fixture.ts";
+import { ArchiveFixture, CHAIN_START } from "../../../../test/support/recovery/archive-fixture.ts";
 import { countSegments, getAofChainBytes, listChainWindows, listRecoveryWindows } from "./archive-chain.ts";
 import { deleteAofChain } from "./chain-store.ts";
 import { checkChain } from "../check/check-chain.ts";

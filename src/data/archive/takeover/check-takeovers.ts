@@ -7,7 +7,7 @@ import {
   isSuperseded,
   type Takeover,
   type TakeoverCheck,
-} from "../../../cluster/takeover-status.ts";
+} from "../../../cluster/recovery/takeover-status.ts";
 import type { Context } from "../../../engine/context.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../state/state-records.ts";
 import { TAKEOVER_CHECK_RECORD, TAKEOVER_CLAIM_RECORD } from "../../../state/takeover-records.ts";

@@ -6,8 +6,8 @@ import {
   hasSourceData,
   type Takeover,
   type TakeoverClaim,
-} from "../../../cluster/takeover-status.ts";
-import { getMinReplicasSettings } from "../../../cluster/fence-settings.ts";
+} from "../../../cluster/recovery/takeover-status.ts";
+import { getMinReplicasSettings } from "../../../cluster/failover/fence-settings.ts";
 import { getBackupStoreLocation } from "../../../config/topology.ts";
 import { queryNode, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { getRunningSince } from "../../../cluster/running-since.ts";
+import { getRunningSince } from "../../../cluster/status/running-since.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { getReplacement, type Takeover } from "../../../cluster/takeover-status.ts";
+import { getReplacement, type Takeover } from "../../../cluster/recovery/takeover-status.ts";
 import {
   isSilentSince,
   isSuccessorRunning,

@@ -1,8 +1,8 @@
 // Whether a takeover record stops this cluster. Anyone who can write to the store can forge one, so the cluster's own state decides.
-import { getRunningSince } from "../../../cluster/running-since.ts";
+import { getRunningSince } from "../../../cluster/status/running-since.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { getSilenceLimitMs } from "../../../cluster/standby-status.ts";
-import type { Takeover } from "../../../cluster/takeover-status.ts";
+import { getSilenceLimitMs } from "../../../cluster/standby/standby-status.ts";
+import type { Takeover } from "../../../cluster/recovery/takeover-status.ts";
 import type { AofArchiveState } from "../../../state/state-records.ts";
 
 /** A running cluster writes three heartbeats in this time, in ms. */

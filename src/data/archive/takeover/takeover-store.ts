@@ -1,7 +1,7 @@
 // Takeover records in the backup store. Each pair of clusters has one file, `takeover-SOURCE-SUCCESSOR.json`.
 import { describeError } from "../../../base/errors.ts";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
-import { Takeover, type TakeoverClaim } from "../../../cluster/takeover-status.ts";
+import { Takeover, type TakeoverClaim } from "../../../cluster/recovery/takeover-status.ts";
 import type { Context } from "../../../engine/context.ts";
 import { parseVersionedManifest } from "../../catalog/backup-manifest.ts";
 import { formatOriginName } from "../../catalog/backup-ownership.ts";

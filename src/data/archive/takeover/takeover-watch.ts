@@ -1,7 +1,7 @@
 import { describeError } from "../../../base/errors.ts";
 import { hasElapsed } from "../../../base/time-window.ts";
-import { getSilenceLimitMs } from "../../../cluster/standby-status.ts";
-import { getReplacement } from "../../../cluster/takeover-status.ts";
+import { getSilenceLimitMs } from "../../../cluster/standby/standby-status.ts";
+import { getReplacement } from "../../../cluster/recovery/takeover-status.ts";
 import type { AofArchiveState } from "../../../state/state-records.ts";
 import type { AofArchiveRunContext } from "../write/extend-chain.ts";
 import { createReplacedRefusal, recordTakeoverCheck } from "./check-takeovers.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
+import { createFakeRuntime } from "../../../../test/support/fakes/fake-runtime.ts";
 import { createContext } from "../../../engine/context.ts";
 import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { DirectoryBackupStore } from "../../store/directory-store.ts";
@@ -14,7 +14,7 @@ import {
   writeAofChainManifest,
 } from "../format/chain-store.ts";
 import { extendAofChain } from "./extend-chain.ts";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import type { AofArchivePosition } from "../../../state/state-records.ts";
 import {
   selectNextIncrementalAofFiles,

@@ -1,8 +1,8 @@
 import { pollUntil } from "../../../base/clock.ts";
 import { VedetteError } from "../../../base/errors.ts";
-import { canBeRunning } from "../../../cluster/host-status.ts";
+import { canBeRunning } from "../../../cluster/status/host-status.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
-import { FENCE_SETTINGS } from "../../../cluster/fence-settings.ts";
+import { FENCE_SETTINGS } from "../../../cluster/failover/fence-settings.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { queryNode, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { ArchiveFixture } from "../../../../test/support/archive-fixture.ts";
+import { ArchiveFixture } from "../../../../test/support/recovery/archive-fixture.ts";
 import { DAY_MS } from "../../../base/units.ts";
 import type { Incident } from "../../../cluster/incident.ts";
 import type { Context } from "../../../engine/context.ts";

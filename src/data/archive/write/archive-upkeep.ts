@@ -7,7 +7,7 @@ import { loadBackupOwnerIdentity } from "../../catalog/backup-ownership.ts";
 import { findImportKeepReason } from "../../catalog/import-policy.ts";
 import { readImportEvidence } from "../../catalog/store-heartbeat.ts";
 import type { BackupStore } from "../../store/backup-store.ts";
-import { isChainNeededBy } from "../../../cluster/deletion-advice.ts";
+import { isChainNeededBy } from "../../../cluster/advice/deletion-advice.ts";
 import { findExpiredAofChains, listArchiveGaps, type RecoveryWindow } from "../format/archive-chain.ts";
 import { deleteAofChain, readAofChainCatalog } from "../format/chain-store.ts";
 import { listGapIncidents } from "./gap-policy.ts";

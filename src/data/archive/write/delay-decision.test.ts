@@ -1,5 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder, createUnreachableStatus } from "../../../../test/support/cluster-builder.ts";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+} from "../../../../test/support/fixtures/cluster-builder.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import type { ReplicationDelays } from "../../../state/state-records.ts";
 import { findAofChainsCoveringTime, listArchiveGaps, type ArchiveChain } from "../format/archive-chain.ts";

@@ -1,4 +1,4 @@
-import { isConfirmedMaster } from "../../../cluster/availability.ts";
+import { isConfirmedMaster } from "../../../cluster/availability/availability.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import type { ReplicationDelays } from "../../../state/state-records.ts";
 import type { ArchiveChain } from "../format/archive-chain.ts";

@@ -1,4 +1,4 @@
-import { canBeRunning } from "../../../cluster/host-status.ts";
+import { canBeRunning } from "../../../cluster/status/host-status.ts";
 import { loadBackupOwnerIdentity } from "../../catalog/backup-ownership.ts";
 import type { ArchiveChain } from "../format/archive-chain.ts";
 import { readAofChainCatalog, writeAofChainManifest } from "../format/chain-store.ts";

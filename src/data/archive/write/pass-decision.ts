@@ -1,4 +1,4 @@
-import { checkNotDiverged } from "../../../cluster/divergence.ts";
+import { checkNotDiverged } from "../../../cluster/failover/divergence.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { isConnectedReplica } from "../../../cluster/cluster-view.ts";
 import type { ReplicationDelays } from "../../../state/state-records.ts";

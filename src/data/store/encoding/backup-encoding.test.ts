@@ -3,7 +3,7 @@ import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import { describe, expect, it } from "vitest";
-import { generateIdentity, identityToRecipient } from "../../../../test/support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../../../test/support/recovery/age-keys.ts";
 import { ChecksumStream, pipeWithCleanup } from "./checksum-stream.ts";
 import { encodeBackupStream, getEncodingSuffix, decodeBackupStream } from "./backup-encoding.ts";
 

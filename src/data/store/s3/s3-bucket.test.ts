@@ -7,7 +7,7 @@ import {
   expectVedetteError,
   createS3Settings,
   stubAwsCredentials,
-} from "../../../../test/support/s3-fixtures.ts";
+} from "../../../../test/support/recovery/s3-fixtures.ts";
 import { issueCertificate, createCertificateAuthority } from "../../../certificates/certificate-authority.ts";
 import { openS3Store } from "../open-store.ts";
 

@@ -8,7 +8,7 @@ import {
   createS3Settings,
   expectVedetteError,
   stubAwsCredentials,
-} from "../../../../test/support/s3-fixtures.ts";
+} from "../../../../test/support/recovery/s3-fixtures.ts";
 import { isStoreOutage, tryIncludeHiddenBackups } from "../backup-store.ts";
 import { openS3Store } from "../open-store.ts";
 

@@ -1,5 +1,5 @@
 import { describeError } from "../../../base/errors.ts";
-import type { BackupInventory } from "../../../cluster/maintenance-status.ts";
+import type { BackupInventory } from "../../../cluster/status/maintenance-status.ts";
 import { getBackupStoreLocation } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
 import { BACKUP_INVENTORY_RECORD } from "../../../state/state-records.ts";

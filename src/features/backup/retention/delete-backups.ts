@@ -2,7 +2,7 @@ import { createRefusalError, describeError, VedetteError } from "../../../base/e
 import { advise, vedette } from "../../../base/remedy.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
-import { REPLACED_VALUES_ID_PATTERN } from "../../../cluster/safety-copy-id.ts";
+import { REPLACED_VALUES_ID_PATTERN } from "../../../cluster/recovery/safety-copy-id.ts";
 import {
   deleteReplacedValues,
   requireReplacedValues,

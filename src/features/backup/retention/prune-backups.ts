@@ -1,7 +1,7 @@
 import type { JsonHeader } from "../../../base/json-header.ts";
 import { createRefusalError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import { formatHostNames } from "../../../cluster/host-status.ts";
+import { formatHostNames } from "../../../cluster/status/host-status.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { getMajority } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
+import { createManifestFixture } from "../../../../test/support/recovery/backup-manifest.ts";
 import { parseBackupManifest, type BackupManifest } from "../../../data/catalog/backup-manifest.ts";
 import type { BackupOwnershipFields } from "../../../data/catalog/backup-ownership.ts";
 import { evaluateDefaultRetention, evaluateRetention, listPrunableBackups } from "./retention-policy.ts";

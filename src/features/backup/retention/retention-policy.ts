@@ -1,4 +1,4 @@
-import { KEY_DROP_MIN_KEYS } from "../../../cluster/key-count-drop.ts";
+import { KEY_DROP_MIN_KEYS } from "../../../cluster/recovery/key-count-drop.ts";
 import type { BackupRetention } from "../../../config/settings/backup-settings.ts";
 import {
   getBackupOwnershipFields,

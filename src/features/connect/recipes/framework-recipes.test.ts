@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { CLUSTERS, createClientConfig } from "../../../../test/support/client-configs.ts";
+import { CLUSTERS, createClientConfig } from "../../../../test/support/client-examples/client-configs.ts";
 import { DEFAULT_APPLICATION_ACL } from "../../../config/acl-users.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
 import { FRAMEWORK_RECIPES } from "./framework-recipes.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseTestTopology } from "../../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../../test/support/fixtures/topology-text.ts";
 import { getUserCredentials } from "./client-config.ts";
 
 it.each([

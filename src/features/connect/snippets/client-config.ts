@@ -1,7 +1,7 @@
 import { UsageError } from "../../../base/errors.ts";
 import { advise, setting } from "../../../base/remedy.ts";
 import { listAdditionalUsers } from "../../../config/additional-users.ts";
-import { addKubernetesScope } from "../../../cluster/kubernetes-scope.ts";
+import { addKubernetesScope } from "../../../cluster/advice/kubernetes-scope.ts";
 import { findHostsMissingFromCertificate } from "../../../certificates/pem.ts";
 import { isIpAddress } from "../../../config/names-and-addresses.ts";
 import { getKubernetesObjectName } from "../../../config/settings/kubernetes-settings.ts";

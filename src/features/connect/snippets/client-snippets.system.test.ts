@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import { CLUSTERS } from "../../../../test/support/client-configs.ts";
+import { CLUSTERS } from "../../../../test/support/client-examples/client-configs.ts";
 import { CLIENT_SNIPPETS } from "./client-snippets.ts";
 
 describe.each(CLIENT_SNIPPETS.filter(({ language }) => language === "python"))("$name", ({ render }) => {

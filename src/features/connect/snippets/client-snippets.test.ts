@@ -1,7 +1,11 @@
 import { execFileSync } from "node:child_process";
 import { transformSync } from "esbuild";
 import { describe, expect, it } from "vitest";
-import { CLUSTERS, createClientConfig, SECURED_YAML } from "../../../../test/support/client-configs.ts";
+import {
+  CLUSTERS,
+  createClientConfig,
+  SECURED_YAML,
+} from "../../../../test/support/client-examples/client-configs.ts";
 import { CLIENT_SNIPPETS } from "./client-snippets.ts";
 
 const getGoldenPath = (name: string) =>

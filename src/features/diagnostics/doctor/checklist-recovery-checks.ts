@@ -1,6 +1,10 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../../base/remedy.ts";
-import { lacksPrivateKey } from "../../../cluster/identity-advice.ts";
-import { adviseRestoreTest, getLastRestoreTest, hasPassedRecently } from "../../../cluster/restore-test.ts";
+import { lacksPrivateKey } from "../../../cluster/advice/identity-advice.ts";
+import {
+  adviseRestoreTest,
+  getLastRestoreTest,
+  hasPassedRecently,
+} from "../../../cluster/recovery/restore-test.ts";
 import { isRemoteUrl } from "../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { getBackupStoreLocation, type RuntimeKind, type Topology } from "../../../config/topology.ts";

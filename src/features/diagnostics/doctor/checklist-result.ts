@@ -1,5 +1,5 @@
 import type { Advice } from "../../../base/remedy.ts";
-import type { ClusterDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { ClusterDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { Topology } from "../../../config/topology.ts";
 

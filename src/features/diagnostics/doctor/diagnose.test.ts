@@ -3,7 +3,7 @@ import {
   createClusterBuilder,
   FIXTURE_NOW,
   buildDefaultCluster,
-} from "../../../../test/support/cluster-builder.ts";
+} from "../../../../test/support/fixtures/cluster-builder.ts";
 import {
   type DoctorCase,
   createAclOverride,
@@ -16,8 +16,8 @@ import {
   createTlsOverride,
   buildClusterWithMaster,
   buildClusterWithReplica,
-} from "../../../../test/support/doctor-helpers.ts";
-import { HEALTHY_HOST_DIAGNOSTICS } from "../../../../test/support/diagnostics-fixtures.ts";
+} from "../../../../test/support/fixtures/doctor-helpers.ts";
+import { HEALTHY_HOST_DIAGNOSTICS } from "../../../../test/support/fixtures/diagnostics-fixtures.ts";
 
 const MB = 2 ** 20;
 

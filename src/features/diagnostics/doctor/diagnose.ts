@@ -1,10 +1,10 @@
 import { toSuggestedAction, vedette } from "../../../base/remedy.ts";
 import type { RedisNode, Topology } from "../../../config/topology.ts";
-import type { ClusterDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { ClusterDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 import { FINDINGS } from "../../../cluster/finding-codes/finding-table.ts";
 import { compareBySeriousness, type Finding } from "../../../cluster/finding.ts";
 import { evaluateFindings, shouldReportFinding } from "../../../cluster/evaluate-findings.ts";
-import { adaptActions } from "../../../cluster/adapt-remedy.ts";
+import { adaptActions } from "../../../cluster/advice/adapt-remedy.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { diagnoseAccess, diagnoseAclUsers } from "./doctor-access-checks.ts";
 import { diagnoseBackups, diagnoseMissingDataFiles } from "./doctor-backup-checks.ts";

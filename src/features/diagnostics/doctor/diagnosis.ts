@@ -3,7 +3,7 @@ import type { NodeId, RedisNode, Topology } from "../../../config/topology.ts";
 import type { Finding, FindingText } from "../../../cluster/finding.ts";
 import type { AnyFindingCode, DoctorFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 import { toInContainerTopology } from "../../../config/container-view.ts";
-import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { createSnapshotWithTopology, type SnapshotWithTopology } from "../../../cluster/cluster-view.ts";
 import type { Severity } from "../../../cluster/finding-codes/finding-definition.ts";

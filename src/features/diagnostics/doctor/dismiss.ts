@@ -1,5 +1,5 @@
 import { isFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
-import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
+import type { FindingDismissal } from "../../../cluster/status/maintenance-status.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { UsageError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";

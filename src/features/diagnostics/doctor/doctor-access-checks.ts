@@ -15,7 +15,7 @@ import {
   type DoctorNodeContext,
   type DoctorFinding,
 } from "./diagnosis.ts";
-import type { AclDenial, AclUserDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { AclDenial, AclUserDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 import { formatTimeAgo, isRecent } from "./relative-time.ts";
 import { getAclUserName, ACL_USERS } from "../../../config/acl-users.ts";
 

@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import {
   createClusterDiagnostics,
   HEALTHY_HOST_DIAGNOSTICS,
-} from "../../../../test/support/diagnostics-fixtures.ts";
+} from "../../../../test/support/fixtures/diagnostics-fixtures.ts";
 import { diagnoseCluster } from "./diagnose.ts";
 import { evaluateProductionChecklist } from "./production-checklist.ts";
 import { toDoctorJson } from "./doctor.ts";
 import { renderProductionChecklist, renderDiagnoses, renderDoctorFixes } from "./doctor-command.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
-import { createLargeKey } from "../../../../test/support/memory-fixtures.ts";
+import { createLargeKey } from "../../../../test/support/fixtures/memory-fixtures.ts";
 import { escapeName } from "../../../base/untrusted-names.ts";
 
 const getGoldenPath = (name: string) =>

@@ -3,7 +3,7 @@ import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { pluralize, formatBytes, formatUtcTime } from "../../../base/units.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
-import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
+import type { FindingDismissal } from "../../../cluster/status/maintenance-status.ts";
 import type { Context } from "../../../engine/context.ts";
 import { describeStep } from "../../../engine/steps.ts";
 import type { Colors } from "../../../terminal/colors.ts";

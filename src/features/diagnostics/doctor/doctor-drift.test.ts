@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import {
   createClusterDiagnostics,
   createNodeDiagnostics,
-} from "../../../../test/support/diagnostics-fixtures.ts";
+} from "../../../../test/support/fixtures/diagnostics-fixtures.ts";
 import type { Diagnosis } from "./diagnosis.ts";
 import { diagnoseCluster } from "./diagnose.ts";
-import type { NodeDiagnostics, AclUserDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { NodeDiagnostics, AclUserDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 
 type NodeOverrides = (node: string) => Partial<NodeDiagnostics>;
 

@@ -3,7 +3,7 @@ import {
   formatBuildName,
   findNodesOnOtherBuild,
   type InstalledServerBuild,
-} from "../../../cluster/server-build.ts";
+} from "../../../cluster/versions/server-build.ts";
 import {
   createDoctorFinding,
   type DoctorContext,
@@ -15,7 +15,7 @@ import { checkEachHost, diagnoseClusterHosts } from "./doctor-multi-host-checks.
 import { getHostUnitName } from "../../../config/settings/host-settings.ts";
 import { findNode, formatHostSuffix, getMaxClients, type NodeId } from "../../../config/topology.ts";
 import { formatBytes } from "../../../base/units.ts";
-import type { NodeDiagnostics, SentinelDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { NodeDiagnostics, SentinelDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 
 /**
  * File descriptors that Redis reserves for itself in addition to client connections

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
-import { createNodeRates } from "../../../../test/support/doctor-helpers.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
+import { createClusterDiagnostics } from "../../../../test/support/fixtures/diagnostics-fixtures.ts";
+import { createNodeRates } from "../../../../test/support/fixtures/doctor-helpers.ts";
 import {
   createCensus,
   createKeyGroup,
@@ -9,7 +9,7 @@ import {
   MIB,
   withCacheProfile,
   withMemoryUsage,
-} from "../../../../test/support/memory-fixtures.ts";
+} from "../../../../test/support/fixtures/memory-fixtures.ts";
 import { diagnoseCluster } from "./diagnose.ts";
 
 const cluster = buildDefaultCluster();

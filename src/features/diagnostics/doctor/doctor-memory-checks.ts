@@ -2,13 +2,13 @@ import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../ba
 import { shortenName } from "../../../base/untrusted-names.ts";
 import { getEvictionPolicy } from "../../../cluster/checks/memory-checks.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
-import { canEvictKeys, formatMemorySettings } from "../../../cluster/eviction.ts";
-import { findHostMemoryShortage } from "../../../cluster/host-memory.ts";
+import { canEvictKeys, formatMemorySettings } from "../../../cluster/resources/eviction.ts";
+import { findHostMemoryShortage } from "../../../cluster/resources/host-memory.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { isCacheByDesign } from "../../../config/topology.ts";
-import { MAX_LARGE_KEYS } from "../../../cluster/key-census.ts";
-import { describeMemoryCause } from "../../../cluster/memory-culprits.ts";
-import { getMemoryCure } from "../../../cluster/memory-cure.ts";
+import { MAX_LARGE_KEYS } from "../../../cluster/key-groups/key-census.ts";
+import { describeMemoryCause } from "../../../cluster/resources/memory-culprits.ts";
+import { getMemoryCure } from "../../../cluster/resources/memory-cure.ts";
 import { checkEachHost } from "./doctor-multi-host-checks.ts";
 import { isRecent } from "./relative-time.ts";
 import {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import {
   createClusterDiagnostics,
   HEALTHY_HOST_DIAGNOSTICS,
-} from "../../../../test/support/diagnostics-fixtures.ts";
-import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
-import type { InspectedHost } from "../../../cluster/diagnostic-data.ts";
+} from "../../../../test/support/fixtures/diagnostics-fixtures.ts";
+import { buildHostsSnapshot } from "../../../../test/support/fixtures/hosts-snapshot.ts";
+import type { InspectedHost } from "../../../cluster/status/diagnostic-data.ts";
 import { createDoctorContext } from "./diagnosis.ts";
 import { diagnoseHost } from "./doctor-host-checks.ts";
 import { diagnoseReplication } from "./doctor-replication-checks.ts";

@@ -1,6 +1,6 @@
 import { advise, shell, vedette } from "../../../base/remedy.ts";
-import type { InspectedHost } from "../../../cluster/diagnostic-data.ts";
-import { formatHostNames } from "../../../cluster/host-status.ts";
+import type { InspectedHost } from "../../../cluster/status/diagnostic-data.ts";
+import { formatHostNames } from "../../../cluster/status/host-status.ts";
 import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./diagnosis.ts";
 import { getHostTargetName } from "../../../render/systemd/host-layout.ts";
 

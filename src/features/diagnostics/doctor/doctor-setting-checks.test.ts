@@ -1,5 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import {
+  createClusterBuilder,
+  buildDefaultCluster,
+} from "../../../../test/support/fixtures/cluster-builder.ts";
 import {
   type DoctorCase,
   diagnoseFixture,
@@ -8,8 +11,8 @@ import {
   createNodeSettings,
   buildClusterWithMaster,
   buildClusterWithReplica,
-} from "../../../../test/support/doctor-helpers.ts";
-import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
+} from "../../../../test/support/fixtures/doctor-helpers.ts";
+import { createClusterDiagnostics } from "../../../../test/support/fixtures/diagnostics-fixtures.ts";
 
 describe("checks of effective settings", () => {
   const withDirectives = (directives: Record<string, string[]>) =>

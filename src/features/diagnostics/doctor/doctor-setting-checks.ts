@@ -9,7 +9,7 @@ import {
   type DoctorFinding,
 } from "./diagnosis.ts";
 import { checkSettingDrift } from "./setting-drift.ts";
-import type { SentinelDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { SentinelDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 
 /** Checks that the effective settings of the data nodes and Sentinels match the topology. */
 export function diagnoseSettings(ctx: DoctorContext): DoctorFinding[] {

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
+import { createClusterDiagnostics } from "../../../../test/support/fixtures/diagnostics-fixtures.ts";
 import type { ServerEngine } from "../../../config/settings/server-engine.ts";
 import { ENGINE_IMAGES } from "../../../config/settings/default-images.ts";
 import { isHealthy } from "../../../cluster/finding.ts";

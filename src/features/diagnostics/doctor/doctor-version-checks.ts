@@ -1,7 +1,7 @@
 import { advise, vedette } from "../../../base/remedy.ts";
 import { PRODUCT_NAMES, type ServerEngine } from "../../../config/settings/server-engine.ts";
-import type { ServerBuild } from "../../../cluster/server-build.ts";
-import { compareFeatureVersions, isOlderRelease } from "../../../cluster/version-compatibility.ts";
+import type { ServerBuild } from "../../../cluster/versions/server-build.ts";
+import { compareFeatureVersions, isOlderRelease } from "../../../cluster/versions/version-compatibility.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./diagnosis.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";

@@ -2,7 +2,7 @@ import type { JsonHeader } from "../../../base/json-header.ts";
 import { diagnoseCluster } from "./diagnose.ts";
 import type { Diagnosis, DoctorFix } from "./diagnosis.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
-import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
+import type { FindingDismissal } from "../../../cluster/status/maintenance-status.ts";
 import { QUERY_TIMEOUT_MS, withLease, type Context } from "../../../engine/context.ts";
 import { readDismissedFindings, toDismissedFindingsJson, type DismissedFindingsJson } from "./dismiss.ts";
 import { collectDiagnostics, type DiagnosticsOptions } from "./collect/collect-diagnostics.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createMemoryStore } from "../../../../test/support/memory-store.ts";
+import { createMemoryStore } from "../../../../test/support/fakes/memory-store.ts";
 import { findLastFailoverTestTime } from "./last-verified.ts";
 
 it("counts only passed sandbox drills that caused a failover", async () => {

@@ -1,16 +1,20 @@
 import { describe, expect, it } from "vitest";
-import { generateIdentity, identityToRecipient } from "../../../../test/support/age-keys.ts";
+import { generateIdentity, identityToRecipient } from "../../../../test/support/recovery/age-keys.ts";
 import {
   buildDefaultCluster,
   buildStandbyCluster,
   FIXTURE_NOW,
-} from "../../../../test/support/cluster-builder.ts";
-import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
-import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
+} from "../../../../test/support/fixtures/cluster-builder.ts";
+import { createClusterDiagnostics } from "../../../../test/support/fixtures/diagnostics-fixtures.ts";
+import { buildHostsSnapshot } from "../../../../test/support/fixtures/hosts-snapshot.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
 import { listAllNodes } from "../../../config/topology.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { AccessDiagnostics, InspectedHost, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
+import type {
+  AccessDiagnostics,
+  InspectedHost,
+  NodeAuthExposure,
+} from "../../../cluster/status/diagnostic-data.ts";
 import { areNodesRunAsRoot } from "../../../config/server-user.ts";
 import { evaluateProductionChecklist } from "./production-checklist.ts";
 

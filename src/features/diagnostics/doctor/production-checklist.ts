@@ -23,10 +23,10 @@ import { getRunbookBaseUrl } from "../../../render/monitoring/prometheus-config.
 import { isRemoteUrl } from "../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
-import type { NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
-import { adaptActions } from "../../../cluster/adapt-remedy.ts";
-import { describeSimultaneousReboots, STAGGER_REBOOTS } from "../../../cluster/automatic-reboots.ts";
-import { formatHostNames } from "../../../cluster/host-status.ts";
+import type { NodeAuthExposure } from "../../../cluster/status/diagnostic-data.ts";
+import { adaptActions } from "../../../cluster/advice/adapt-remedy.ts";
+import { describeSimultaneousReboots, STAGGER_REBOOTS } from "../../../cluster/advice/automatic-reboots.ts";
+import { formatHostNames } from "../../../cluster/status/host-status.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
 import { diagnoseServerVersions } from "./doctor-version-checks.ts";

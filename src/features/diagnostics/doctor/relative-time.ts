@@ -1,5 +1,5 @@
 import prettyMs from "pretty-ms";
-import type { DiagnosticLogLine } from "../../../cluster/diagnostic-data.ts";
+import type { DiagnosticLogLine } from "../../../cluster/status/diagnostic-data.ts";
 
 /** The largest difference between two time zones. A server logs its local time, which may be ahead of this host's. */
 const MAX_AHEAD_MS = 26 * 3_600_000;

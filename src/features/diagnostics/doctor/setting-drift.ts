@@ -11,7 +11,11 @@ import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts
 import type { Directive } from "../../../config/topology.ts";
 import { isSensitiveDirective } from "../../../config/reserved-directives.ts";
 import { parseSize, formatBytes } from "../../../base/units.ts";
-import { estimateEvictedBytes, EVICTION_SETTINGS, getMemorySettings } from "../../../cluster/eviction.ts";
+import {
+  estimateEvictedBytes,
+  EVICTION_SETTINGS,
+  getMemorySettings,
+} from "../../../cluster/resources/eviction.ts";
 import {
   createDoctorFinding,
   type DoctorContext,

@@ -5,7 +5,7 @@ import {
   createClusterBuilder,
   createUnreachableStatus,
   buildDefaultCluster,
-} from "../../../../test/support/cluster-builder.ts";
+} from "../../../../test/support/fixtures/cluster-builder.ts";
 import { FINDING_CODES } from "../../../cluster/finding-codes/finding-table.ts";
 import { isHealthy, type Finding } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";

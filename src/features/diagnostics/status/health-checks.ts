@@ -1,18 +1,18 @@
 import prettyBytes from "pretty-bytes";
-import { isQuorumUnknown } from "../../../cluster/client-limits.ts";
-import { listEndpointProblems } from "../../../cluster/endpoint-availability.ts";
+import { isQuorumUnknown } from "../../../cluster/resources/client-limits.ts";
+import { listEndpointProblems } from "../../../cluster/availability/endpoint-availability.ts";
 import {
   findServingMaster,
   type Availability,
   type AvailabilityAnswer,
   type WriteAvailability,
-} from "../../../cluster/availability.ts";
+} from "../../../cluster/availability/availability.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { HealthCheckGroup } from "../../../cluster/finding-codes/finding-definition.ts";
 import { FINDINGS } from "../../../cluster/finding-codes/finding-table.ts";
 import { isHealthy, type Finding } from "../../../cluster/finding.ts";
-import { isExternalMaster } from "../../../cluster/external-master.ts";
-import { formatHostNames } from "../../../cluster/host-status.ts";
+import { isExternalMaster } from "../../../cluster/status/external-master.ts";
+import { formatHostNames } from "../../../cluster/status/host-status.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import {
   formatList,
@@ -20,7 +20,7 @@ import {
   createSnapshotWithTopology,
   type SnapshotWithTopology,
 } from "../../../cluster/cluster-view.ts";
-import { isParked, summarizeStandby } from "../../../cluster/standby-summary.ts";
+import { isParked, summarizeStandby } from "../../../cluster/standby/standby-summary.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 

@@ -11,7 +11,7 @@ import { parseWaitOption } from "../../../terminal/options.ts";
 import { buildHealthChecks, buildWritesCheck, type HealthCheck } from "./health-checks.ts";
 import { probeAvailability, probeWriteAvailability } from "../../../engine/probe-availability.ts";
 import { UsageError } from "../../../base/errors.ts";
-import { listStopBlockers, mapStopTargets } from "../../../cluster/stop-blockers.ts";
+import { listStopBlockers, mapStopTargets } from "../../../cluster/preconditions/stop-blockers.ts";
 import { vedette } from "../../../base/remedy.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { formatAdvice } from "../../../base/program-name.ts";

@@ -1,5 +1,5 @@
 import type { JsonHeader } from "../../../base/json-header.ts";
-import { queryNodeBatch } from "../../../cluster/batch-query.ts";
+import { queryNodeBatch } from "../../../cluster/status/batch-query.ts";
 import { parseInfo, getReplicationInfo, getServerInfo, type ParsedInfo } from "../../../redis/info.ts";
 import type { ClusterNode } from "../../../config/topology.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../../../engine/context.ts";

@@ -4,7 +4,7 @@ import {
   createClusterBuilder,
   createUnreachableStatus,
   buildDefaultCluster,
-} from "../../../../test/support/cluster-builder.ts";
+} from "../../../../test/support/fixtures/cluster-builder.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { buildHealthChecks } from "./health-checks.ts";
 import { renderHealthChecks } from "./health-command.ts";

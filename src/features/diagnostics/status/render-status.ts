@@ -1,31 +1,34 @@
 import prettyBytes from "pretty-bytes";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import { areEndpointsAvailable, listEndpointProblems } from "../../../cluster/endpoint-availability.ts";
+import {
+  areEndpointsAvailable,
+  listEndpointProblems,
+} from "../../../cluster/availability/endpoint-availability.ts";
 import { formatBytes, formatAge } from "../../../base/units.ts";
-import { isQuorumUnknown } from "../../../cluster/client-limits.ts";
+import { isQuorumUnknown } from "../../../cluster/resources/client-limits.ts";
 import { formatList, formatNodeOrAddress, describeUnknownAddress } from "../../../cluster/cluster-view.ts";
-import { isExternalMaster } from "../../../cluster/external-master.ts";
+import { isExternalMaster } from "../../../cluster/status/external-master.ts";
 import type { Finding } from "../../../cluster/finding.ts";
-import { formatProgressPercent } from "../../../cluster/node-progress.ts";
+import { formatProgressPercent } from "../../../cluster/status/node-progress.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { formatHostSuffix, isHiddenNode, listAllNodes, type Topology } from "../../../config/topology.ts";
-import { getMasterMemory, isCensusOutdated } from "../../../cluster/memory-usage.ts";
+import { getMasterMemory, isCensusOutdated } from "../../../cluster/resources/memory-usage.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { renderAuxServiceLines } from "../../../terminal/render-aux-services.ts";
 import { renderFindingLines } from "../../../terminal/render-findings.ts";
 import { renderTable, alignRight, formatOrDash, wrapText, TERMINAL_WIDTH } from "../../../terminal/table.ts";
-import { canBeRunning, getNodeSupervisor } from "../../../cluster/host-status.ts";
-import { isParked, summarizeStandby } from "../../../cluster/standby-summary.ts";
-import { toHostsJson } from "../../../cluster/status-json.ts";
-import { describeActiveSchedule } from "../../../cluster/switchover-schedule.ts";
+import { canBeRunning, getNodeSupervisor } from "../../../cluster/status/host-status.ts";
+import { isParked, summarizeStandby } from "../../../cluster/standby/standby-summary.ts";
+import { toHostsJson } from "../../../cluster/status/status-json.ts";
+import { describeActiveSchedule } from "../../../cluster/failover/switchover-schedule.ts";
 import {
   canAllClientsWrite,
   describeIsolation,
   findServingMaster,
   formatWriteAvailability,
   type Availability,
-} from "../../../cluster/availability.ts";
+} from "../../../cluster/availability/availability.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import type { FindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 import { listOpenIncidents } from "../../../cluster/incident.ts";

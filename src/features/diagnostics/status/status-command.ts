@@ -1,7 +1,7 @@
-import { canAllClientsWrite } from "../../../cluster/availability.ts";
+import { canAllClientsWrite } from "../../../cluster/availability/availability.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
-import { toSentinelStatusJson, toStatusJson } from "../../../cluster/status-json.ts";
+import { toSentinelStatusJson, toStatusJson } from "../../../cluster/status/status-json.ts";
 import { UsageError } from "../../../base/errors.ts";
 import { parseDuration } from "../../../base/units.ts";
 import { withIdleTimeout, type Context } from "../../../engine/context.ts";

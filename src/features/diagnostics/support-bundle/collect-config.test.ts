@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseTestTopology } from "../../../../test/support/topology-text.ts";
+import { parseTestTopology } from "../../../../test/support/fixtures/topology-text.ts";
 import { renderConfigTemplate } from "../../../config/config-template.ts";
 import { parseYamlDocument } from "../../../config/yaml-document.ts";
 import { collectRenderedConfigFiles, redactTopologyText } from "./collect-config.ts";

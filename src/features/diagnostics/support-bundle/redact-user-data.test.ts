@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { createLargeKey } from "../../../../test/support/memory-fixtures.ts";
-import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
+import { createLargeKey } from "../../../../test/support/fixtures/memory-fixtures.ts";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
+import { createClusterDiagnostics } from "../../../../test/support/fixtures/diagnostics-fixtures.ts";
 import { diagnoseCluster } from "../doctor/diagnose.ts";
 import {
   redactClientList,

@@ -1,5 +1,5 @@
 import { toNamePattern } from "../../../base/untrusted-names.ts";
-import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 import { parseSlowlog, toReplyArray, type SlowlogEntry } from "../../../redis/diagnostic-replies.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { ACL_USERS, getAclUserName } from "../../../config/acl-users.ts";

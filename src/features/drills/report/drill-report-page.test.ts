@@ -3,7 +3,7 @@ import {
   createDrillRunFixture,
   createDrillSuiteFixture,
   XSS_PAYLOAD,
-} from "../../../../test/support/drill-fixtures.ts";
+} from "../../../../test/support/fixtures/drill-fixtures.ts";
 import { createWallClockAxis, createFaultRelativeAxis, timeToX } from "../../../html/chart-axis.ts";
 import { selectKeyDrillEvents } from "./drill-run-section.ts";
 import { renderDrillReportPage } from "./drill-report-page.ts";

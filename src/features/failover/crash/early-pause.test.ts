@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { describe, expect, it, vi } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";

@@ -1,12 +1,12 @@
 import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../../test/support/fake-redis.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../../test/support/fakes/fake-redis.ts";
 import { createContext } from "../../../engine/context.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { FailoverListener } from "./failover-listener.ts";
-import { createMemoryStore } from "../../../../test/support/memory-store.ts";
-import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
+import { createMemoryStore } from "../../../../test/support/fakes/memory-store.ts";
+import { createFakeRuntime } from "../../../../test/support/fakes/fake-runtime.ts";
 
 const MASTER = "mymaster 127.0.0.1 6379";
 

@@ -1,5 +1,5 @@
 import { getActiveOperation } from "../../../cluster/cluster-view.ts";
-import { getActiveFailoverPause, describeFailoverPause } from "../../../cluster/failover-pause.ts";
+import { getActiveFailoverPause, describeFailoverPause } from "../../../cluster/failover/failover-pause.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import type { RunningOperationStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import type { Durability } from "../../../config/settings/durability.ts";
 import { decideFastFailover, type MasterProcessExit } from "./fast-failover-decision.ts";
 

@@ -1,11 +1,14 @@
 import { getMinReplicasToWrite } from "../../../config/settings/durability.ts";
-import { describeFailoverPause } from "../../../cluster/failover-pause.ts";
-import { getRequiredFailoverVotes } from "../../../cluster/failover-readiness.ts";
+import { describeFailoverPause } from "../../../cluster/failover/failover-pause.ts";
+import { getRequiredFailoverVotes } from "../../../cluster/failover/failover-readiness.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
-import { isFlaggedUnreachable, listPromotableForeignReplicas } from "../../../cluster/sentinel-entries.ts";
+import {
+  isFlaggedUnreachable,
+  listPromotableForeignReplicas,
+} from "../../../cluster/failover/sentinel-entries.ts";
 import { isSameNode } from "../../../cluster/cluster-view.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
-import { hasDiverged } from "../../../cluster/divergence.ts";
+import { hasDiverged } from "../../../cluster/failover/divergence.ts";
 
 /**
  * The circumstances of a master process's exit, from which the supervisor decides whether to force an

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import type { NodeProcess } from "../../../cluster/snapshot.ts";
 import type { Context } from "../../../engine/context.ts";
 import { MasterProcessExitWatcher } from "./master-watcher.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";
 import {
   type FailoverWithSelectedReplica,

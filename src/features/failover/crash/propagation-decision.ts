@@ -1,4 +1,4 @@
-import { getRequiredFailoverVotes } from "../../../cluster/failover-readiness.ts";
+import { getRequiredFailoverVotes } from "../../../cluster/failover/failover-readiness.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { getMinDownAfterMs } from "../../../config/settings/failover-profiles.ts";
 import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../../../config/topology.ts";

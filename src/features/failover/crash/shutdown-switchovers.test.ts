@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { FakeRedis } from "../../../../test/support/fake-redis.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
+import { FakeRedis } from "../../../../test/support/fakes/fake-redis.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../../redis/access.ts";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";

@@ -1,5 +1,5 @@
 import prettyMs from "pretty-ms";
-import { MAX_FAILOVER_PAUSE_MS } from "../../../cluster/failover-pause.ts";
+import { MAX_FAILOVER_PAUSE_MS } from "../../../cluster/failover/failover-pause.ts";
 import { UsageError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { getActiveFailoverPause, RESUME_LEASE_NAME } from "../../../cluster/failover-pause.ts";
+import { getActiveFailoverPause, RESUME_LEASE_NAME } from "../../../cluster/failover/failover-pause.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";

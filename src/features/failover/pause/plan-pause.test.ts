@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import { buildFailoverPauseRecord, planFailoverPause, planFailoverResume } from "./plan-pause.ts";
 
 const REQUEST = { durationMs: 1_800_000, reason: "new kernel", by: "ann" };

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
+import { buildHostsSnapshot } from "../../../../test/support/fixtures/hosts-snapshot.ts";
 import type { SentinelStatus } from "../../../cluster/snapshot.ts";
 import { selectPromotingSentinel } from "./force-promotion-decision.ts";
 

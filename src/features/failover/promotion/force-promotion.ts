@@ -1,5 +1,5 @@
 import { pollUntil } from "../../../base/clock.ts";
-import { checkNoPromotableForeignReplica } from "../../../cluster/preconditions.ts";
+import { checkNoPromotableForeignReplica } from "../../../cluster/preconditions/preconditions.ts";
 import { createSnapshotWithTopology } from "../../../cluster/cluster-view.ts";
 import { VedetteError, describeError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";

@@ -1,5 +1,5 @@
 import { pollUntil } from "../../../base/clock.ts";
-import { evaluateSentinelReplicaChoice } from "../../../cluster/failover-candidates.ts";
+import { evaluateSentinelReplicaChoice } from "../../../cluster/failover/failover-candidates.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../config/topology.ts";

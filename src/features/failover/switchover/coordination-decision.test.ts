@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import type { SentinelStatus } from "../../../cluster/snapshot.ts";
 import {
   findClusterBlocker,

@@ -1,5 +1,5 @@
 import { type Advice, advise, APPLY_CONFIG } from "../../../base/remedy.ts";
-import { isFlaggedUnreachable } from "../../../cluster/sentinel-entries.ts";
+import { isFlaggedUnreachable } from "../../../cluster/failover/sentinel-entries.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { findNode, findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
 

@@ -1,8 +1,8 @@
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollLastValue, pollUntil } from "../../../base/clock.ts";
-import { checkPreconditions } from "../../../cluster/check-preconditions.ts";
-import { checkSwitchoverTarget } from "../../../cluster/failover-candidates.ts";
-import { isExternalMaster } from "../../../cluster/external-master.ts";
+import { checkPreconditions } from "../../../cluster/preconditions/check-preconditions.ts";
+import { checkSwitchoverTarget } from "../../../cluster/failover/failover-candidates.ts";
+import { isExternalMaster } from "../../../cluster/status/external-master.ts";
 import { createSnapshotWithTopology, getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError } from "../../../base/errors.ts";

@@ -12,7 +12,7 @@ import {
   getStatsInfo,
 } from "../../../redis/info.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
-import { listPromotionCandidates } from "../../../cluster/promotion-choice.ts";
+import { listPromotionCandidates } from "../../../cluster/failover/promotion-choice.ts";
 import { queryNode, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { identifyProxyBackend } from "../../../engine/proxy-probe.ts";
 import {
@@ -33,7 +33,7 @@ import type { MasterMoveMeasurements } from "../../../state/switchover-record.ts
 import type { StepOf } from "../../../engine/steps.ts";
 import { isBeingFailedOver } from "../../../cluster/cluster-view.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
-import { refuseDivergedReplica } from "../../../cluster/divergence.ts";
+import { refuseDivergedReplica } from "../../../cluster/failover/divergence.ts";
 
 /**
  * How long to wait for the proxy to switch to the new master. It covers several of the proxy's health checks.

@@ -1,6 +1,9 @@
 import { describe, expect, it } from "vitest";
 import type { RedisStatus } from "../../../cluster/snapshot.ts";
-import { createClusterBuilder, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import {
+  createClusterBuilder,
+  buildDefaultCluster,
+} from "../../../../test/support/fixtures/cluster-builder.ts";
 import { findStalePriorityReason, planSwitchover, computeSwitchoverPriorities } from "./plan-switchover.ts";
 
 describe("switchover plan", () => {

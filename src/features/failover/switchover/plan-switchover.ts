@@ -1,11 +1,11 @@
-import { selectSwitchoverTarget } from "../../../cluster/failover-candidates.ts";
+import { selectSwitchoverTarget } from "../../../cluster/failover/failover-candidates.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import {
   getReportedMasterIdOrAddress,
   createSnapshotWithTopology,
   listUnavailableNodes,
 } from "../../../cluster/cluster-view.ts";
-import { canResyncFrom } from "../../../cluster/server-build.ts";
+import { canResyncFrom } from "../../../cluster/versions/server-build.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { Step } from "../../../engine/steps.ts";
 import { SETTLE_TIMEOUT_MS } from "../../../engine/common-steps.ts";

@@ -1,12 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { createFakeLease } from "../../../../test/support/fake-lease.ts";
-import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
-import { createMemoryStore } from "../../../../test/support/memory-store.ts";
-import { createScheduleFixture, SCHEDULED_TIME } from "../../../../test/support/switchover-schedule.ts";
-import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
+import { createFakeLease } from "../../../../test/support/fakes/fake-lease.ts";
+import { createFakeRuntime } from "../../../../test/support/fakes/fake-runtime.ts";
+import { createMemoryStore } from "../../../../test/support/fakes/memory-store.ts";
+import {
+  createScheduleFixture,
+  SCHEDULED_TIME,
+} from "../../../../test/support/fixtures/switchover-schedule.ts";
+import type { SwitchoverSchedule } from "../../../cluster/status/maintenance-status.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
+import { SWITCHOVER_GRACE_MS } from "../../../cluster/failover/switchover-schedule.ts";
 import { createContext } from "../../../engine/context.ts";
 import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";

@@ -1,8 +1,11 @@
 import { describeError } from "../../../base/errors.ts";
-import { checkPreconditions } from "../../../cluster/check-preconditions.ts";
-import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
+import { checkPreconditions } from "../../../cluster/preconditions/check-preconditions.ts";
+import type { SwitchoverSchedule } from "../../../cluster/status/maintenance-status.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { findScheduleDropReason, SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
+import {
+  findScheduleDropReason,
+  SWITCHOVER_GRACE_MS,
+} from "../../../cluster/failover/switchover-schedule.ts";
 import { runDetachedCliCommand } from "../../../engine/cli-subprocess.ts";
 import { withLease, type Context } from "../../../engine/context.ts";
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";

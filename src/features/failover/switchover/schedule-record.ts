@@ -1,7 +1,10 @@
 import { createRefusalError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
-import { describeScheduleFailure, formatSwitchoverSchedule } from "../../../cluster/switchover-schedule.ts";
+import type { SwitchoverSchedule } from "../../../cluster/status/maintenance-status.ts";
+import {
+  describeScheduleFailure,
+  formatSwitchoverSchedule,
+} from "../../../cluster/failover/switchover-schedule.ts";
 import { withRecordLease, appendHistory, type Context } from "../../../engine/context.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../../state/state-records.ts";
 import { formatIdTime } from "../../../cluster/incident.ts";

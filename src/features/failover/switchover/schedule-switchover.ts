@@ -2,14 +2,14 @@ import { randomUUID } from "node:crypto";
 import { createRefusalError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { formatZonedTime } from "../../../base/units.ts";
-import { getNodeSupervisor } from "../../../cluster/host-status.ts";
-import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
+import { getNodeSupervisor } from "../../../cluster/status/host-status.ts";
+import type { SwitchoverSchedule } from "../../../cluster/status/maintenance-status.ts";
 import {
   formatSwitchoverSchedule,
   isScheduleActive,
   toSwitchoverScheduleJson,
   type SwitchoverScheduleJson,
-} from "../../../cluster/switchover-schedule.ts";
+} from "../../../cluster/failover/switchover-schedule.ts";
 import { withRecordLease, appendHistory, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Operation } from "../../../engine/operation.ts";

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from "node:util";
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import { planSwitchover } from "./plan-switchover.ts";
 import type { SwitchoverResult } from "./switchover.ts";
 import { renderSwitchoverResult, renderSwitchoverPlan, runSwitchoverCommand } from "./switchover-command.ts";

@@ -2,8 +2,11 @@ import { UsageError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { formatDuration, formatZonedTime, formatAge } from "../../../base/units.ts";
-import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
-import { formatSwitchoverSchedule, SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
+import type { SwitchoverSchedule } from "../../../cluster/status/maintenance-status.ts";
+import {
+  formatSwitchoverSchedule,
+  SWITCHOVER_GRACE_MS,
+} from "../../../cluster/failover/switchover-schedule.ts";
 import { requireNode } from "../../../engine/context.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";

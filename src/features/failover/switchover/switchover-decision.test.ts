@@ -1,10 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import {
+  createClusterBuilder,
+  buildDefaultCluster,
+} from "../../../../test/support/fixtures/cluster-builder.ts";
 import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import type { RedisStatus } from "../../../cluster/snapshot.ts";
 import { SWITCHOVER_FENCE } from "./switchover-record.ts";
 import type { SwitchoverRecord } from "../../../state/switchover-record.ts";
-import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
+import { buildHostsSnapshot } from "../../../../test/support/fixtures/hosts-snapshot.ts";
 import {
   evaluateSwitchover,
   isSwitchoverRecent,

@@ -2,7 +2,7 @@ import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { findNode, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { OriginalSettingValue, SwitchoverRecord } from "../../../state/switchover-record.ts";
 import { isBeingFailedOver, getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
-import { canBeRunning } from "../../../cluster/host-status.ts";
+import { canBeRunning } from "../../../cluster/status/host-status.ts";
 
 /**
  * The decision on a running or interrupted switchover:

@@ -6,7 +6,7 @@ import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import {
   getSwitchoverReadyTimeoutMs,
   getSwitchoverCooldownMs,
-} from "../../../cluster/switchover-preconditions.ts";
+} from "../../../cluster/preconditions/switchover-preconditions.ts";
 import { findNode, type NodeId, type Topology } from "../../../config/topology.ts";
 import {
   withLease,

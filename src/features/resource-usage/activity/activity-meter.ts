@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import type { Clock } from "../../../base/clock.ts";
 import { isStarved, readSchedulerTimes } from "../../../base/cpu-starvation.ts";
-import type { ActivityReport } from "../../../cluster/node-activity-report.ts";
+import type { ActivityReport } from "../../../cluster/resources/node-activity-report.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";

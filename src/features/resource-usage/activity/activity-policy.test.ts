@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createActivityReport } from "../../../../test/support/activity-fixtures.ts";
-import type { ActivityReport } from "../../../cluster/node-activity-report.ts";
+import { createActivityReport } from "../../../../test/support/fixtures/activity-fixtures.ts";
+import type { ActivityReport } from "../../../cluster/resources/node-activity-report.ts";
 import { extendStreaks, listConditions, NO_STREAKS } from "./activity-policy.ts";
 
 const OVERLOADED = createActivityReport();

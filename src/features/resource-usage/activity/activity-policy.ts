@@ -2,7 +2,7 @@ import {
   CLIENT_WARNING_FRACTION,
   type ActivityCondition,
   type ActivityReport,
-} from "../../../cluster/node-activity-report.ts";
+} from "../../../cluster/resources/node-activity-report.ts";
 
 const BUSY_FRACTION = 0.85;
 const HIGH_LATENCY_MS = 20;

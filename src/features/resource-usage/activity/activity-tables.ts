@@ -1,13 +1,13 @@
 // The content that the terminal and the console share.
 import { formatBytes, formatSeconds, formatUtcTime } from "../../../base/units.ts";
-import { getUnknownFraction, LOAD_CAUSES } from "../../../cluster/load-causes.ts";
+import { getUnknownFraction, LOAD_CAUSES } from "../../../cluster/resources/load-causes.ts";
 import {
   describeClientGroup,
   formatLatency,
   formatShare,
   type ActivityReport,
   type ClientGroup,
-} from "../../../cluster/node-activity-report.ts";
+} from "../../../cluster/resources/node-activity-report.ts";
 import { hasInnerCommands } from "./main-thread-usage.ts";
 
 /** One section of a report, as plain text. */

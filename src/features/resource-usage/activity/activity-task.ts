@@ -2,7 +2,7 @@ import {
   ACTIVITY_REFRESH_MS,
   type ActivityCondition,
   type ActivityReport,
-} from "../../../cluster/node-activity-report.ts";
+} from "../../../cluster/resources/node-activity-report.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";

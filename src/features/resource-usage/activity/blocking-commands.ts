@@ -1,4 +1,4 @@
-import type { SlowCommand } from "../../../cluster/diagnostic-data.ts";
+import type { SlowCommand } from "../../../cluster/status/diagnostic-data.ts";
 
 /** Faster commands do not add up, because a node serves its other clients in time between them (ms). */
 const MIN_COMMAND_MS = 100;

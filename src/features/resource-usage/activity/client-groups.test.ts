@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createActivityReport } from "../../../../test/support/activity-fixtures.ts";
-import { ActivityReport } from "../../../cluster/node-activity-report.ts";
+import { createActivityReport } from "../../../../test/support/fixtures/activity-fixtures.ts";
+import { ActivityReport } from "../../../cluster/resources/node-activity-report.ts";
 import { parseSlowlog } from "../../../redis/diagnostic-replies.ts";
 import { findSlowLogClients, summarizeClients } from "./client-groups.ts";
 

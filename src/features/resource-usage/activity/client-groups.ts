@@ -4,7 +4,7 @@ import {
   type ClientGroup,
   type ClientHoldings,
   type LoadCauseKind,
-} from "../../../cluster/node-activity-report.ts";
+} from "../../../cluster/resources/node-activity-report.ts";
 import { NO_COMMAND, parseClientInfo } from "../../../engine/parse-diagnostics.ts";
 import type { SlowlogEntry } from "../../../redis/diagnostic-replies.ts";
 import { TrafficSample, type Traffic } from "./client-traffic.ts";

@@ -1,5 +1,5 @@
-import { isNearMaxClients } from "../../../cluster/client-limits.ts";
-import { ACTIVITY_REFRESH_MS, type CrowdedNodes } from "../../../cluster/node-activity-report.ts";
+import { isNearMaxClients } from "../../../cluster/resources/client-limits.ts";
+import { ACTIVITY_REFRESH_MS, type CrowdedNodes } from "../../../cluster/resources/node-activity-report.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";

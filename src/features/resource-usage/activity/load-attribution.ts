@@ -1,5 +1,9 @@
 // Redis times commands, expiration and forks, and only counts its other work. This file turns the counts into time.
-import type { CommandUsage, LoadCause, LoadCauseKind } from "../../../cluster/node-activity-report.ts";
+import type {
+  CommandUsage,
+  LoadCause,
+  LoadCauseKind,
+} from "../../../cluster/resources/node-activity-report.ts";
 import { WRITE_COMMANDS } from "../../../render/monitoring/write-commands.ts";
 import { toCommandName } from "./client-groups.ts";
 import { hasInnerCommands, type MainThreadUsage } from "./main-thread-usage.ts";

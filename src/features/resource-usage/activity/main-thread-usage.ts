@@ -1,4 +1,4 @@
-import type { ActivityReport } from "../../../cluster/node-activity-report.ts";
+import type { ActivityReport } from "../../../cluster/resources/node-activity-report.ts";
 import { parseInfoMetrics } from "../../../engine/parse-diagnostics.ts";
 import { toCommandName } from "./client-groups.ts";
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createActivityReport } from "../../../../test/support/activity-fixtures.ts";
+import { createActivityReport } from "../../../../test/support/fixtures/activity-fixtures.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
 import { renderActivity } from "./render-activity.ts";
 

@@ -1,4 +1,4 @@
-import type { ActivityReport } from "../../../cluster/node-activity-report.ts";
+import type { ActivityReport } from "../../../cluster/resources/node-activity-report.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { alignRight, renderTable, TERMINAL_WIDTH, wrapText } from "../../../terminal/table.ts";
 import { buildActivitySections } from "./activity-tables.ts";

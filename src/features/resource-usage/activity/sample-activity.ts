@@ -1,6 +1,6 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import { getCurrentActivity, type ActivityReport } from "../../../cluster/node-activity-report.ts";
+import { getCurrentActivity, type ActivityReport } from "../../../cluster/resources/node-activity-report.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";

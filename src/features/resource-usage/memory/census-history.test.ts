@@ -4,7 +4,7 @@ import {
   createLargeKey,
   MIB,
   NO_OVERHEAD,
-} from "../../../../test/support/memory-fixtures.ts";
+} from "../../../../test/support/fixtures/memory-fixtures.ts";
 import { DAY_MS, HOUR_MS } from "../../../base/units.ts";
 import type { PastKeyCensus } from "../../../state/memory-records.ts";
 import { correctOverestimate, summarizeCensus } from "./census-history.ts";

@@ -8,8 +8,12 @@ import {
   type KeyCensusSummary,
   type KeyGroup,
   type LargeKey,
-} from "../../../cluster/key-census.ts";
-import { splitMemory, STEADY_GROWTH_SHARE, type MasterMemoryUsage } from "../../../cluster/memory-usage.ts";
+} from "../../../cluster/key-groups/key-census.ts";
+import {
+  splitMemory,
+  STEADY_GROWTH_SHARE,
+  type MasterMemoryUsage,
+} from "../../../cluster/resources/memory-usage.ts";
 import type { KeyCensusDetails, PastKeyCensus } from "../../../state/memory-records.ts";
 import type { KeyScanResult } from "./scan-keys.ts";
 

@@ -3,14 +3,14 @@ import {
   buildDefaultCluster,
   createClusterBuilder,
   FIXTURE_NOW,
-} from "../../../../test/support/cluster-builder.ts";
+} from "../../../../test/support/fixtures/cluster-builder.ts";
 import {
   createCensus,
   createKeyGroup,
   MIB,
   withCacheProfile,
   withMemoryUsage,
-} from "../../../../test/support/memory-fixtures.ts";
+} from "../../../../test/support/fixtures/memory-fixtures.ts";
 import { findCensusObstacle, isCensusDue, selectCensusReplica } from "./census-policy.ts";
 
 describe("isCensusDue", () => {

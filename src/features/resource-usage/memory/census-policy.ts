@@ -1,6 +1,6 @@
 import { isConnectedReplica } from "../../../cluster/cluster-view.ts";
 import { isReplicaLagging } from "../../../cluster/checks/data-node-checks.ts";
-import type { KeyCensusSummary } from "../../../cluster/key-census.ts";
+import type { KeyCensusSummary } from "../../../cluster/key-groups/key-census.ts";
 import {
   forecastMsUntilFull,
   getMasterMemory,
@@ -8,7 +8,7 @@ import {
   hasHistoryChanged,
   haveKeysChanged,
   STEADY_GROWTH_SHARE,
-} from "../../../cluster/memory-usage.ts";
+} from "../../../cluster/resources/memory-usage.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { isCacheByDesign, type NodeId, type Topology } from "../../../config/topology.ts";
 

@@ -1,6 +1,6 @@
 import { describeError } from "../../../base/errors.ts";
 import { HOUR_MS } from "../../../base/units.ts";
-import { forecastMsUntilFull, getMasterMemory } from "../../../cluster/memory-usage.ts";
+import { forecastMsUntilFull, getMasterMemory } from "../../../cluster/resources/memory-usage.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../../engine/supervisor-task.ts";

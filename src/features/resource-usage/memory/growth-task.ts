@@ -1,4 +1,4 @@
-import { getMasterMemory, GROWTH_VALID_MS } from "../../../cluster/memory-usage.ts";
+import { getMasterMemory, GROWTH_VALID_MS } from "../../../cluster/resources/memory-usage.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";

@@ -1,4 +1,9 @@
-import { getGroupId, JOB_FRAMEWORKS, type JobSample, type KeyGroup } from "../../../cluster/key-census.ts";
+import {
+  getGroupId,
+  JOB_FRAMEWORKS,
+  type JobSample,
+  type KeyGroup,
+} from "../../../cluster/key-groups/key-census.ts";
 import type { KeyGrouper } from "../../../cluster/key-groups/key-grouper.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 import type { ScannedKey } from "./measure-keys.ts";

@@ -1,9 +1,18 @@
 import { advise, setting, toSuggestedAction, vedette, type SuggestedAction } from "../../../base/remedy.ts";
 import { formatBytes, HOUR_MS } from "../../../base/units.ts";
-import { adaptRemedy } from "../../../cluster/adapt-remedy.ts";
-import type { KeyCensusSummary, KeyGroup, LargeKey, WithGrowth } from "../../../cluster/key-census.ts";
-import { describeMemoryCause, formatCount, formatRoughly } from "../../../cluster/memory-culprits.ts";
-import { getMemoryCure } from "../../../cluster/memory-cure.ts";
+import { adaptRemedy } from "../../../cluster/advice/adapt-remedy.ts";
+import type {
+  KeyCensusSummary,
+  KeyGroup,
+  LargeKey,
+  WithGrowth,
+} from "../../../cluster/key-groups/key-census.ts";
+import {
+  describeMemoryCause,
+  formatCount,
+  formatRoughly,
+} from "../../../cluster/resources/memory-culprits.ts";
+import { getMemoryCure } from "../../../cluster/resources/memory-cure.ts";
 import {
   forecastMsUntilFull,
   getMasterMemory,
@@ -12,7 +21,7 @@ import {
   MEMORY_PART_LABELS,
   splitMemory,
   type MemoryPart,
-} from "../../../cluster/memory-usage.ts";
+} from "../../../cluster/resources/memory-usage.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { isCacheByDesign, type NodeId, type Topology } from "../../../config/topology.ts";
 import { selectCensusReplica } from "./census-policy.ts";

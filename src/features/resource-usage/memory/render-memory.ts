@@ -2,7 +2,7 @@ import { formatAdvice } from "../../../base/program-name.ts";
 import type { SuggestedAction } from "../../../base/remedy.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { shortenName } from "../../../base/untrusted-names.ts";
-import { formatCount } from "../../../cluster/memory-culprits.ts";
+import { formatCount } from "../../../cluster/resources/memory-culprits.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { alignRight, renderTable, wrapText, type Column } from "../../../terminal/table.ts";
 import {

@@ -1,6 +1,11 @@
 import { describeError } from "../../../base/errors.ts";
 import { escapeKeyName } from "../../../base/untrusted-names.ts";
-import { getDataBytes, MAX_LARGE_KEYS, type KeyGroup, type LargeKey } from "../../../cluster/key-census.ts";
+import {
+  getDataBytes,
+  MAX_LARGE_KEYS,
+  type KeyGroup,
+  type LargeKey,
+} from "../../../cluster/key-groups/key-census.ts";
 import { KeyGrouper } from "../../../cluster/key-groups/key-grouper.ts";
 import { queryInfo, type RedisCommand, type RedisConnection } from "../../../redis/connection.ts";
 import { getKeyspaceInfo, getMemoryInfo, hasExpiringFields, type ParsedInfo } from "../../../redis/info.ts";

@@ -1,4 +1,4 @@
-import type { KeyCensusSummary } from "../../../cluster/key-census.ts";
+import type { KeyCensusSummary } from "../../../cluster/key-groups/key-census.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
 import { KEY_CENSUS_DETAILS_RECORD, KEY_CENSUS_RECORD } from "../../../state/memory-records.ts";

@@ -1,6 +1,6 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import type { Release } from "../../../cluster/version-compatibility.ts";
+import type { Release } from "../../../cluster/versions/version-compatibility.ts";
 import { parseRdbCheckResult, runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getServerInfo } from "../../../redis/info.ts";

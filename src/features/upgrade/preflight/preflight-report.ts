@@ -16,7 +16,7 @@ import {
   formatRelease,
   getRdbVersion,
   type Release,
-} from "../../../cluster/version-compatibility.ts";
+} from "../../../cluster/versions/version-compatibility.ts";
 import { ACL_USERS } from "../../../config/acl-users.ts";
 import type { CommandName } from "../../../redis/command-table.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";

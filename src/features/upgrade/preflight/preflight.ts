@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
-import { canLoadRdbWhenRelaxed, type Release } from "../../../cluster/version-compatibility.ts";
+import { canLoadRdbWhenRelaxed, type Release } from "../../../cluster/versions/version-compatibility.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, createRefusalError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";

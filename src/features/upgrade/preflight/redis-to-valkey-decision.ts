@@ -1,5 +1,5 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, type Advice } from "../../../base/remedy.ts";
-import { formatRelease, type Release } from "../../../cluster/version-compatibility.ts";
+import { formatRelease, type Release } from "../../../cluster/versions/version-compatibility.ts";
 
 /** Whether a temporary server with the nodes' settings has loaded the source's data. */
 export type TrialLoadResult = { isLoaded: true } | { isLoaded: false; reason: string; fix: Advice };

@@ -6,7 +6,7 @@ import {
   type AclUserMigrationCheck,
 } from "./preflight-report.ts";
 import type { JsonHeader } from "../../../base/json-header.ts";
-import { describeListpackRisk } from "../../../cluster/version-compatibility.ts";
+import { describeListpackRisk } from "../../../cluster/versions/version-compatibility.ts";
 import { PreflightRefusal } from "./preflight-refusal.ts";
 import { formatTlsPreflight } from "./tls-report.ts";
 import type { Invocation } from "../../../terminal/command.ts";

@@ -4,9 +4,9 @@ import { createServer, type AddressInfo, type Server } from "node:net";
 import { setImmediate as waitForImmediate } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import type { RedisNode } from "../../../config/topology.ts";
-import { issueCertificateChain } from "../../../../test/support/certificate-chain.ts";
+import { issueCertificateChain } from "../../../../test/support/tls/certificate-chain.ts";
 import { probeConnect } from "../../../redis/connect-probe.ts";
 import { describePortHolder, findPortConflicts } from "./port-probes.ts";
 

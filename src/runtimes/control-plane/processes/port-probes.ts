@@ -7,7 +7,7 @@ import { findClusterByPid, formatOwningClusterSuffix, type OtherCluster } from "
 import { tryReadText } from "../../../base/file-reads.ts";
 import { listOpenFiles } from "../../shared/os/process-progress.ts";
 import { listPortListeners } from "../../../redis/socket-owner.ts";
-import type { PortOwner } from "../../../cluster/node-causes.ts";
+import type { PortOwner } from "../../../cluster/advice/node-causes.ts";
 import { LOCAL_SERVER_UID } from "../../../config/server-user.ts";
 
 /** A node or service, with the addresses and port that it listens on. */

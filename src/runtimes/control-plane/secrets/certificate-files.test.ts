@@ -8,7 +8,7 @@ import {
   CERT_MANAGER_DEFAULTS,
   issueCertificateChain,
   type CertificateChain,
-} from "../../../../test/support/certificate-chain.ts";
+} from "../../../../test/support/tls/certificate-chain.ts";
 import { issueCertificate } from "../../../certificates/certificate-authority.ts";
 import { parseCertificateInfo, canActAsServer } from "../../../certificates/pem.ts";
 import { parseTopology } from "../../../config/load-topology.ts";

@@ -2,9 +2,9 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { OPEN_SECURITY } from "../../../../test/support/security-fixtures.ts";
-import { parseTestTopology } from "../../../../test/support/topology-text.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
+import { OPEN_SECURITY } from "../../../../test/support/fixtures/security-fixtures.ts";
+import { parseTestTopology } from "../../../../test/support/fixtures/topology-text.ts";
 import { UsageError } from "../../../base/errors.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { SecretSource } from "../../../config/settings/security-settings.ts";

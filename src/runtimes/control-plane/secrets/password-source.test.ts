@@ -1,10 +1,10 @@
-import { OPEN_SECURITY } from "../../../../test/support/security-fixtures.ts";
+import { OPEN_SECURITY } from "../../../../test/support/fixtures/security-fixtures.ts";
 import { existsSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import { UsageError } from "../../../base/errors.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { SecretSource } from "../../../config/settings/security-settings.ts";

@@ -2,7 +2,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../../../test/support/fixtures/cluster-builder.ts";
 import { tryAcquireLock, isLockAcquired } from "../../../state/file-locks.ts";
 import { getStatePaths } from "../../../state/state-paths.ts";
 import { updateDesiredState, readDesiredState } from "./supervisor-records.ts";

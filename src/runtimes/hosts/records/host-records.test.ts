@@ -2,7 +2,7 @@ import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
-import { InMemoryHosts } from "../../../../test/support/in-memory-hosts.ts";
+import { InMemoryHosts } from "../../../../test/support/fakes/in-memory-hosts.ts";
 import { tryReadDir } from "../../../base/file-reads.ts";
 import type { OperationKind } from "../../../cluster/snapshot.ts";
 import type { ClusterStore, StateRecord } from "../../../state/cluster-store.ts";

@@ -1,7 +1,7 @@
 import { appendFileSync, mkdirSync, renameSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { InMemoryHosts } from "../../../../test/support/in-memory-hosts.ts";
+import { InMemoryHosts } from "../../../../test/support/fakes/in-memory-hosts.ts";
 import { HISTORY_MAX_BYTES, type HistoryEvent } from "../../../state/history-file.ts";
 import { mergeHostEvents } from "./merged-history.ts";
 

@@ -1,7 +1,7 @@
 import type { LogLine } from "./log-lines.ts";
 import { isServerAbsence, parseScriptEvent } from "./script-events.ts";
-import { parseExitError, parseSystemError } from "../../../cluster/failure-cause.ts";
-import type { LoggedError } from "../../../cluster/node-causes.ts";
+import { parseExitError, parseSystemError } from "../../../cluster/advice/failure-cause.ts";
+import type { LoggedError } from "../../../cluster/advice/node-causes.ts";
 
 /** Maximum length of an extracted message, in characters. A server message can be a whole paragraph. */
 const MAX_MESSAGE_LENGTH = 300;

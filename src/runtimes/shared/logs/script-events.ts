@@ -1,4 +1,4 @@
-import type { WaitCause } from "../../../cluster/node-causes.ts";
+import type { WaitCause } from "../../../cluster/advice/node-causes.ts";
 import type { NodeProcess } from "../../../cluster/snapshot.ts";
 import type { LogLine } from "./log-lines.ts";
 

@@ -1,5 +1,5 @@
 import type { AcceptedPasswords } from "../../interface/credentials.ts";
-import { formatStandbyMarker, type StandbyMarker } from "../../../cluster/standby-status.ts";
+import { formatStandbyMarker, type StandbyMarker } from "../../../cluster/standby/standby-status.ts";
 import { renderContainerNodeConf } from "../../../render/compose/docker-config-files.ts";
 import { applyConfChanges, type ConfChange } from "../../../render/redis/conf-merge.ts";
 import {

@@ -8,7 +8,7 @@ import { renderSecretLines } from "./auth-config.ts";
 import { parseSentinelOnDiskState } from "../../interface/node-records.ts";
 import type { InitialMaster } from "../../interface/node-host.ts";
 import { affectsDataLoading, parsePersistenceMode } from "../node-data/orphaned-data.ts";
-import { EVICTION_SETTINGS } from "../../../cluster/eviction.ts";
+import { EVICTION_SETTINGS } from "../../../cluster/resources/eviction.ts";
 
 /**
  * A node's working configuration (`live`), which Redis or Sentinel rewrites, and the template that was last

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { tryReadText } from "../../../base/file-reads.ts";
-import type { HostDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { HostDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 
 /**
  * Reads memory sizes and kernel settings from `/proc` and `/sys`. A value is null if it cannot be read, for

@@ -1,4 +1,4 @@
-import { queryNodeBatch, type BatchCommand } from "../../../../cluster/batch-query.ts";
+import { queryNodeBatch, type BatchCommand } from "../../../../cluster/status/batch-query.ts";
 import type { Snapshot } from "../../../../cluster/snapshot.ts";
 import { WRITE_COMMANDS } from "../../../../render/monitoring/write-commands.ts";
 import type { NodeId, RedisNode } from "../../../../config/topology.ts";

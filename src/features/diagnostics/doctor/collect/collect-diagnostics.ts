@@ -11,7 +11,7 @@ import type {
   AccessDiagnostics,
   InspectedHost,
   NodeAuthExposure,
-} from "../../../../cluster/diagnostic-data.ts";
+} from "../../../../cluster/status/diagnostic-data.ts";
 import type { Snapshot } from "../../../../cluster/snapshot.ts";
 import { isSameAddress } from "../../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../../config/runtime-traits.ts";

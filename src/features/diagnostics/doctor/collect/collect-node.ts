@@ -7,7 +7,7 @@ import type {
   NodeActivityRates,
   DiagnosticLogLine,
   AclUserDiagnostics,
-} from "../../../../cluster/diagnostic-data.ts";
+} from "../../../../cluster/status/diagnostic-data.ts";
 import type { NodeId, RedisNode } from "../../../../config/topology.ts";
 import { connectNode, type Context } from "../../../../engine/context.ts";
 import {
