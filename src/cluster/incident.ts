@@ -192,3 +192,12 @@ function adviseOnIncident(topology: Topology, incident: Incident): Advice {
     return advise`run ${compare(safetyCopy)} to compare the node's previous data with the cluster, and without --dry-run to copy the missing keys`;
   return advise`compare the last writes before that time with your application's records; ${vedette`backup list`} shows any safety copies`;
 }
+
+/** Returns true if the advice of an incident may read an archive chain with this time range (Unix ms). */
+export function isChainNeededBy(
+  { intactAt, time }: Incident,
+  chain: { from: number; until: number },
+): boolean {
+  // The advice names the whole second before `intactAt`.
+  return intactAt !== undefined && chain.from <= time && chain.until >= intactAt - 2_000;
+}

@@ -1,6 +1,5 @@
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { getBackupStoreLocation, type Topology } from "../../config/topology.ts";
-import type { Incident } from "../incident.ts";
 
 /** The fields of an `Incident` that describe a mass deletion. */
 interface DeletionFacts {
@@ -35,13 +34,4 @@ export function adviseOnDeletion(
   if (isFlush === true)
     return advise`${first} ${vedette`restore --to-time ${time} --before-flush ${keys}`} to copy the missing keys back; if the archive lacks that time, run ${fromBackup}`;
   return advise`${first} ${vedette`restore --to-time ${time} ${keys}`} to copy the missing keys back; that time can be a few seconds early (see docs/guides/recovery.md#find-the-right-time); if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
-}
-
-/** Returns true if the advice of an incident may read an archive chain with this time range (Unix ms). */
-export function isChainNeededBy(
-  { intactAt, time }: Incident,
-  chain: { from: number; until: number },
-): boolean {
-  // The advice names the whole second before `intactAt`.
-  return intactAt !== undefined && chain.from <= time && chain.until >= intactAt - 2_000;
 }

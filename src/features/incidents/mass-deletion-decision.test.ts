@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { createEmptyKeyCountBaseline } from "../../cluster/recovery/key-count-drop.ts";
 import { toDeletionIncident, type MassDeletion } from "./mass-deletion-decision.ts";
-import { isChainNeededBy } from "../../cluster/advice/deletion-advice.ts";
+import { isChainNeededBy } from "../../cluster/incident.ts";
 
 const BASELINE = { ...createEmptyKeyCountBaseline(10_000), id: "dump-1" };
 const UNOBSERVED: MassDeletion = {

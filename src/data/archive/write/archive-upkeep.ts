@@ -1,5 +1,5 @@
 import { describeError } from "../../../base/errors.ts";
-import { listOpenIncidents } from "../../../cluster/incident.ts";
+import { listOpenIncidents, isChainNeededBy } from "../../../cluster/incident.ts";
 import type { Context } from "../../../engine/context.ts";
 import { INCIDENTS_RECORD, recordIncident } from "../../../state/incident-record.ts";
 import { AOF_ARCHIVE_POSITION_RECORD, type ReplacedAofChain } from "../../../state/state-records.ts";
@@ -7,7 +7,6 @@ import { loadBackupOwnerIdentity } from "../../catalog/backup-ownership.ts";
 import { findImportKeepReason } from "../../catalog/import-policy.ts";
 import { readImportEvidence } from "../../catalog/store-heartbeat.ts";
 import type { BackupStore } from "../../store/backup-store.ts";
-import { isChainNeededBy } from "../../../cluster/advice/deletion-advice.ts";
 import { findExpiredAofChains, listArchiveGaps, type RecoveryWindow } from "../format/archive-chain.ts";
 import { deleteAofChain, readAofChainCatalog } from "../format/chain-store.ts";
 import { listGapIncidents } from "./gap-policy.ts";

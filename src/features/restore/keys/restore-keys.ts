@@ -1,6 +1,5 @@
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { createRefusalError } from "../../../base/errors.ts";
-import { vedette } from "../../../base/remedy.ts";
 import { pluralize } from "../../../base/units.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { appendHistory, withLease, withNodeConnection, type Context } from "../../../engine/context.ts";
