@@ -28,3 +28,8 @@ export function parseAofManifest(text: string): AofFiles | null {
 
 /** The most that is read of a node's AOF manifest, in bytes. A real one has a short line for each file. */
 export const MAX_AOF_MANIFEST_BYTES = 1024 * 1024;
+
+/** Returns the sequence number of an incremental file, or 0 for any other name. */
+export function parseIncrementNumber(name: string): number {
+  return Number(/\.(\d+)\.incr\.aof$/.exec(name)?.[1] ?? 0);
+}

@@ -31,7 +31,7 @@ export interface ScannedAofCommand {
 }
 
 /** Returns the name of a scanned command in lowercase. */
-export function getCommandName({ argv: [name] }: Pick<ScannedAofCommand, "argv">): string {
+export function getCommandName({ argv: [name] }: { argv: readonly Buffer[] }): string {
   return name?.toString("latin1").toLowerCase() ?? "";
 }
 

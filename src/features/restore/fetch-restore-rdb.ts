@@ -2,33 +2,12 @@ import { createReadStream } from "node:fs";
 import { stat, cp, lstat, readdir, realpath } from "node:fs/promises";
 import { join, dirname, basename, resolve } from "node:path";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
-import { createRefusalError, VedetteError, describeError } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
+import { VedetteError, describeError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getStatsInfo } from "../../redis/info.ts";
 import { parseTimestamp } from "../../terminal/time-options.ts";
-import {
-  hasWholeSecond,
-  withoutDamage,
-  formatWindow,
-  type ArchiveChain,
-} from "../../data/archive/format/archive-chain.ts";
-import {
-  adviseOnArchiveTime,
-  findOverlappingImportWarning,
-  selectChainsForTime,
-} from "../../data/archive/format/archive-origins.ts";
-import {
-  listChainFiles,
-  readAofChainCatalog,
-  type AofChainCatalog,
-} from "../../data/archive/format/chain-store.ts";
-import { matchesListing } from "../../data/archive/check/damage-decision.ts";
-import { rebuildBeforeNextFlush } from "./before-flush.ts";
-import { rebuildAofDirectory } from "../../data/archive/read/rebuild-aof.ts";
 import { includeHiddenBackup } from "../../data/catalog/backup-catalog.ts";
-import { formatOriginName, selectRestoreCandidates } from "../../data/catalog/backup-ownership.ts";
 import { decodeBackupStream, parseEncodingSuffix } from "../../data/store/encoding/backup-encoding.ts";
 import {
   STREAM_CHUNK_BYTES,
@@ -39,7 +18,6 @@ import { getUsableLocalBytes } from "../../data/store/free-space.ts";
 import { isSafetyCopyId } from "../../data/copies/copy-catalog.ts";
 import { adviseOnDataDirectory } from "./data-directory-advice.ts";
 import { DamagedCopyError, fetchSafetyCopy } from "./fetch-copy.ts";
-import { isStoreOutage, tryIncludeHiddenBackups, type BackupStore } from "../../data/store/backup-store.ts";
 import { listDroppedFieldWarnings } from "../../data/scratch/dropped-fields.ts";
 import { fetchRdb } from "../../data/catalog/fetch-rdb.ts";
 import { DataLoadRejectedError, withScratchServer } from "../../data/scratch/scratch-server.ts";
@@ -54,6 +32,7 @@ import { findSourceBackup } from "./open-source-backups.ts";
 import { isRestorePath, type FetchedRdb, type RestoreSourceRequest } from "./restore-source.ts";
 import { formatLocalHostSuffix } from "../../config/topology.ts";
 import { assertRdbHeader } from "./unsupported-formats.ts";
+import { rebuildAofAtTime } from "../../data/archive/read/point-in-time.ts";
 
 /** The commands that are sent to a scratch server after it has loaded an AOF. They never appear in an AOF. */
 const LOADER_COMMANDS = ["INFO", "SAVE"];
@@ -109,102 +88,16 @@ async function fetchFromSafetyCopy(request: RestoreSourceRequest): Promise<Fetch
 
 /** Rebuilds the cluster's data at a point in time (Unix ms) from the AOF archive. */
 async function fetchFromArchive(request: RestoreSourceRequest, time: number): Promise<FetchedRdb> {
-  const { owner, action } = request;
-  const { store, catalog } = await readChainsForTime(request, time);
-  const chains = selectRestoreCandidates(owner, catalog.own, catalog.others);
-  // A chain with recorded damage comes last. Its failure names the file, unless the file is back.
-  const intact = selectChainsForTime(owner, chains, time);
-  const covering = intact.length > 0 ? intact : selectChainsForTime(owner, chains.map(withoutDamage), time);
-  const next = adviseOnArchiveTime(owner, { restorable: chains, others: catalog.others }, time);
-  // The time range and the owner of such a chain are unknown.
-  const inNewerFormat = catalog.unreadable.find(({ isNewerFormat }) => isNewerFormat);
-  if (inNewerFormat !== undefined) {
-    const problem = `a chain in ${store.location} that may cover the requested time cannot be read: ${inNewerFormat.reason}`;
-    if (covering.length === 0)
-      throw createRefusalError(
-        `${action}: ${problem}`,
-        advise`upgrade Vedette to the version that wrote it, or choose a time or a backup from ${vedette`backup list`}`,
-      );
-    request.ctx.report(`warning: ${problem}; using another chain that covers it`, { level: "warn" });
-  }
-  const beforeFlush = await rebuildBeforeNextFlush({ ...request, store }, chains, covering[0], time);
-  if (beforeFlush === null && covering.length === 0) {
-    const problem =
-      chains.length === 0
-        ? `${store.location} has no AOF archive of ${owner.source === undefined ? "this cluster" : formatOriginName(owner.source)}`
-        : `the archive in ${store.location} does not cover the requested time`;
-    const [unreadable] = catalog.unreadable;
-    const detail = unreadable === undefined ? "" : `; a chain cannot be read: ${unreadable.reason}`;
-    throw new VedetteError(`${action}: ${problem}${detail}`, { next });
-  }
-  const warning = findOverlappingImportWarning(owner, chains, time);
-  if (warning !== null) request.ctx.report(`warning: ${formatAdvice(warning)}`, { level: "warn" });
-  const path = beforeFlush ?? (await rebuildFromFirstUsableChain({ ...request, store }, covering, time));
+  const { path, store, archivedBy, next } = await rebuildAofAtTime(request, time);
   return {
     source: request.source,
     storeLocation: store.location,
     ...(await convertToRdb(request, path)),
     manifest: null,
-    ...(covering[0] && { archivedBy: covering[0] }),
+    ...(archivedBy && { archivedBy }),
     // A replacement cluster has archived its empty data set since it started.
     warningIfEmpty: `warning: the archive has no keys at that time; ${formatAdvice(next)}`,
   };
-}
-
-/** Reads the chains. Includes the files behind delete markers only if it must, because that needs more permissions. */
-async function readChainsForTime(
-  { ctx, store, owner }: RestoreSourceRequest,
-  time: number,
-): Promise<{ store: BackupStore; catalog: AofChainCatalog }> {
-  const catalog = await readAofChainCatalog(store, owner);
-  if (store.includeHidden === undefined) return { store, catalog };
-  const [best] = selectChainsForTime(
-    owner,
-    selectRestoreCandidates(owner, catalog.own, catalog.others),
-    time,
-  );
-  if (best !== undefined && matchesListing(best, await listChainFiles(store, best.id)))
-    return { store, catalog };
-  const view = await tryIncludeHiddenBackups(store, ["chain-"], ctx.report);
-  return { store: view, catalog: await readAofChainCatalog(view, owner) };
-}
-
-/**
- * Tries each chain in turn and returns the path of the first successful rebuild, so that a damaged or forged
- * chain cannot mask an intact one that covers the same time.
- */
-async function rebuildFromFirstUsableChain(
-  request: RestoreSourceRequest,
-  chains: readonly ArchiveChain[],
-  time: number,
-): Promise<string> {
-  const { ctx, signal } = request;
-  let firstError: unknown = null;
-  for (const chain of chains) {
-    ctx.report(`reading archive chain ${chain.id} (from ${chain.node} of ${formatOriginName(chain)})`);
-    const unobserved = chain.unobserved.find(({ from, until }) => from <= time && time <= until);
-    if (unobserved !== undefined)
-      ctx.report(
-        `warning: no supervisor observed ${chain.node} from ${formatWindow(unobserved)}; if it was behind its master, the restored data is older than the requested time`,
-        { level: "warn" },
-      );
-    try {
-      const path = await rebuildAofDirectory(request, chain, time);
-      if (!hasWholeSecond(chain, time))
-        ctx.report(
-          "this chain ends within the requested second, so the data may lack the rest of that second",
-        );
-      return path;
-    } catch (error) {
-      signal.throwIfAborted();
-      // Another chain may have less of that second, and a store's error says nothing about this one.
-      if (isStoreOutage(error)) throw error;
-      firstError ??= error;
-      if (chain !== chains.at(-1))
-        ctx.report(`${describeError(error)}; trying another archive chain that covers the requested time`);
-    }
-  }
-  throw firstError;
 }
 
 /** Converts an RDB file or an AOF directory, which may come from any Redis server, to an RDB file. */

@@ -4,17 +4,17 @@ import { join } from "node:path";
 import { randomUUID } from "node:crypto";
 import { promisify } from "node:util";
 import { readPersists, type Persist } from "../../data/commands/dropped-persists.ts";
-import type { ArchiveChain, ChainSegment } from "../../data/archive/format/archive-chain.ts";
+import type { ArchiveChain, ChainSegment, ChainPosition } from "../../data/archive/format/archive-chain.ts";
 import {
   fetchStoredFile,
   readStoredFile,
   type FetchStoredFileRequest,
 } from "../../data/store/checked-download.ts";
 import { createInlineCommandSearch } from "../../data/scratch/inline-commands.ts";
-import { readFileChunks } from "./file-chunks.ts";
-import { selectRemainingSegments, type ChainPosition, type IndexedChain } from "./plan-position.ts";
+import { readFileChunks } from "../../base/file-chunks.ts";
+import { selectRemainingSegments, type IndexedChain } from "../../data/archive/read/plan-position.ts";
 import { FIRST_OFFSET, formatReplicationId } from "./replication-id.ts";
-import { screenSegment, type CommandRules } from "./screen-segment.ts";
+import { screenSegment, type CommandRules } from "./screen-commands.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 
 /**

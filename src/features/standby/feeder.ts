@@ -16,22 +16,21 @@ import {
   findDroppedPersists,
 } from "../../data/commands/dropped-persists.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
-import { getCommandBytes, type ArchiveChain } from "../../data/archive/format/archive-chain.ts";
+import {
+  getCommandBytes,
+  type ArchiveChain,
+  type ChainPosition,
+} from "../../data/archive/format/archive-chain.ts";
 import { toStandbyProblem } from "./classify-problem.ts";
 import { FeedSession, type SegmentSource } from "./feed-session.ts";
 import { assertCanLoadBase, assertFitsMemory, parseHeaderNumber, parseUsedMemory } from "./plan-capacity.ts";
 import { canReload, selectUpstream, type FeedingState, type StandbyNode } from "./plan-feeding.ts";
-import {
-  convertPosition,
-  findNextChain,
-  getPositionTimes,
-  locatePosition,
-  toArchiveEnd,
-  type ChainPosition,
-} from "./plan-position.ts";
+import { locatePosition, toArchiveEnd } from "./plan-position.ts";
+import { convertPosition, getPositionTimes } from "../../data/archive/read/plan-position.ts";
+import { findNextChain } from "../../data/archive/read/plan-reading.ts";
 import { listenForReplica, type SyncRequest } from "./replica-listener.ts";
 import { screenBase } from "./screen-base.ts";
-import type { CommandRules } from "./screen-segment.ts";
+import type { CommandRules } from "./screen-commands.ts";
 import type { SourceArchive } from "./source-archive.ts";
 import { compareCredentials } from "./source-credentials.ts";
 import { pointReplica, readCommandRules, readNodes, type NodeReading } from "./standby-nodes.ts";

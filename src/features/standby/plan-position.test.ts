@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
 import type { ArchiveChain, ChainSegment } from "../../data/archive/format/archive-chain.ts";
+import { locatePosition } from "./plan-position.ts";
 import {
   convertPosition,
   findSegmentAfterGap,
   getPositionTimes,
-  locatePosition,
-  selectLatestChain,
   selectRemainingSegments,
-} from "./plan-position.ts";
+} from "../../data/archive/read/plan-position.ts";
+import { selectLatestChain } from "../../data/archive/read/plan-reading.ts";
 import { FIRST_OFFSET, formatReplicationId, isFedReplicationId } from "./replication-id.ts";
 
 const createSegment = (file: number, start: number, end: number, lastTime: number | null = null) =>

@@ -20,7 +20,8 @@ import {
 } from "../../data/catalog/backup-ownership.ts";
 import { isStoreError, type BackupStore } from "../../data/store/backup-store.ts";
 import { openBackupStore } from "../../data/store/open-store.ts";
-import { findSegmentAfterGap, selectLatestChain, type IndexedChain } from "./plan-position.ts";
+import { findSegmentAfterGap, type IndexedChain } from "../../data/archive/read/plan-position.ts";
+import { selectLatestChain } from "../../data/archive/read/plan-reading.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 
 /** Opens the configured store so that it rejects every change. */

@@ -14,7 +14,7 @@ import {
   getStatsInfo,
 } from "../../redis/info.ts";
 import { classifyUpstream, type StandbyNode } from "./plan-feeding.ts";
-import type { CommandRules } from "./screen-segment.ts";
+import type { CommandRules } from "./screen-commands.ts";
 
 /** What the feeder reads from a node. */
 export interface NodeReading extends Omit<StandbyNode, "position"> {

@@ -1,5 +1,6 @@
 // Which later writes an undo carries over to a key's earlier value, and on what condition.
-import { getCommandWord, getWriteKeys, type ArchivedWrite, type KeyRef } from "./archived-writes.ts";
+import { getCommandWord, getWriteKeys, type ArchivedWrite } from "./archived-writes.ts";
+import type { KeyRef } from "../../data/commands/command-keys.ts";
 
 /**
  * What must look the same with and without the selected writes. `script/conditions.ts` checks it.

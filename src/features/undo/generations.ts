@@ -1,5 +1,6 @@
 import type { RecoveryWindow } from "../../data/archive/format/archive-chain.ts";
-import type { ArchivedWrite, KeyRef } from "./archived-writes.ts";
+import type { ArchivedWrite } from "./archived-writes.ts";
+import type { KeyRef } from "../../data/commands/command-keys.ts";
 import { matchesKey, type WriteFilter } from "./write-filter.ts";
 
 export type Flush = Pick<ArchivedWrite, "name" | "db" | "time">;

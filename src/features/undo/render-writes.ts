@@ -5,7 +5,8 @@ import { escapeName } from "../../base/untrusted-names.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { alignRight, renderTable } from "../../terminal/table.ts";
 import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
-import type { ArchivedWrite, KeyRef } from "./archived-writes.ts";
+import type { ArchivedWrite } from "./archived-writes.ts";
+import type { KeyRef } from "../../data/commands/command-keys.ts";
 import { formatCommand, listArguments, type WriteCountsJson } from "./writes-json.ts";
 
 const CHART_WIDTH = 20;

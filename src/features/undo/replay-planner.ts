@@ -3,14 +3,8 @@ import { escapeName } from "../../base/untrusted-names.ts";
 import type { Advice } from "../../base/remedy.ts";
 import { isDataWrite } from "../../redis/command-table.ts";
 import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
-import {
-  getKeyId,
-  getWriteKeys,
-  isFlush,
-  parseKeyId,
-  type ArchivedWrite,
-  type KeyRef,
-} from "./archived-writes.ts";
+import { getWriteKeys, isFlush, type ArchivedWrite } from "./archived-writes.ts";
+import { getKeyId, parseKeyId, type KeyRef } from "../../data/commands/command-keys.ts";
 import { hasCarryOverRule, planCarryOver } from "./carry-over.ts";
 import { formatUndoMarker, selectsRepairs, UndoHistory, type EarlierUndos } from "./earlier-undos.ts";
 import type { Flush } from "./generations.ts";

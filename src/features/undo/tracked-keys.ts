@@ -1,4 +1,4 @@
-import type { KeyRef } from "./archived-writes.ts";
+import type { KeyRef } from "../../data/commands/command-keys.ts";
 import type { SkipReason } from "./skip-reasons.ts";
 
 /** The reply of `PEXPIRETIME` for a key that does not exist. */

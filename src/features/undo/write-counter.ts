@@ -1,7 +1,8 @@
 import { toNamePattern } from "../../base/untrusted-names.ts";
 import { KeyGrouper } from "../../cluster/key-groups/key-grouper.ts";
 import type { RecoveryWindow } from "../../data/archive/format/archive-chain.ts";
-import type { ArchivedWrite, KeyRef } from "./archived-writes.ts";
+import type { ArchivedWrite } from "./archived-writes.ts";
+import type { KeyRef } from "../../data/commands/command-keys.ts";
 
 /** The writes of one command to keys whose names have the same fixed parts. Times are in Unix ms. */
 export interface WriteGroup {

@@ -17,13 +17,11 @@ import { listChainSegments, readSegments } from "../../data/archive/read/read-se
 import { readAgeIdentities } from "../../data/store/encoding/backup-encoding.ts";
 import { openLowPriorityBackupContext } from "../../terminal/recovery/open-backups.ts";
 import { DamagedBackupError, type FetchStoredFileRequest } from "../../data/store/checked-download.ts";
-import { createWriteScanner, getWriteKeys, type ArchivedWrite, type KeyRef } from "./archived-writes.ts";
+import { createWriteScanner, getWriteKeys, type ArchivedWrite } from "./archived-writes.ts";
+import type { KeyRef } from "../../data/commands/command-keys.ts";
 import { readOwnChains } from "../../data/archive/read/own-chains.ts";
-import {
-  dividePeriod,
-  selectPeriodSegments,
-  type ChainPeriod,
-} from "../../data/archive/read/plan-reading.ts";
+import { dividePeriod, type ChainPeriod } from "../../data/archive/read/plan-reading.ts";
+import { selectPeriodSegments } from "../../data/archive/read/plan-position.ts";
 import { formatWrite, renderWriteCounts } from "./render-writes.ts";
 import { WriteCounter } from "./write-counter.ts";
 import {

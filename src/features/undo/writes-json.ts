@@ -6,7 +6,8 @@ import {
   toWindowJson,
   type RecoveryWindow,
 } from "../../data/archive/format/archive-chain.ts";
-import type { ArchivedWrite, KeyRef } from "./archived-writes.ts";
+import type { ArchivedWrite } from "./archived-writes.ts";
+import type { KeyRef } from "../../data/commands/command-keys.ts";
 import { findBursts, findRuns, type Burst, type WriteCounter, type WriteGroup } from "./write-counter.ts";
 
 /** The number of writes of one command to keys with the same prefix. */

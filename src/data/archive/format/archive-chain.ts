@@ -4,6 +4,7 @@ import { BACKUP_COMPRESSIONS } from "../../../config/settings/backup-settings.ts
 import { CLUSTER_NAME_PATTERN } from "../../../config/names-and-addresses.ts";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { parseVersionedManifest, countSchema, displayTextSchema } from "../../catalog/backup-manifest.ts";
+import { parseIncrementNumber } from "../../../redis/aof-manifest.ts";
 
 /** Unix time in ms, limited to the range of `Date` because manifests are untrusted. */
 const timestampSchema = z.number().nonnegative().max(8.64e15);
@@ -178,11 +179,6 @@ export function selectNextIncrementalAofFiles(
     number = sequence;
   }
   return next;
-}
-
-/** Returns the sequence number of an incremental file, or 0 for any other name. */
-export function parseIncrementNumber(name: string): number {
-  return Number(/\.(\d+)\.incr\.aof$/.exec(name)?.[1] ?? 0);
 }
 
 /** Returns the number of a chain's segments, including the paged ones. */
@@ -394,4 +390,10 @@ export function toWindowJson({ from, until }: RecoveryWindow) {
 /** Formats a time range as `FROM to UNTIL`. */
 export function formatWindow({ from, until }: RecoveryWindow): string {
   return `${formatArchiveTime(from)} to ${formatArchiveTime(until)}`;
+}
+
+/** A node has a chain's base, and `bytes` of its commands. */
+export interface ChainPosition {
+  chain: ArchiveChain;
+  bytes: number;
 }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { ArchiveChain, ChainSegment } from "../format/archive-chain.ts";
-import { dividePeriod, findReplayPath, selectPeriodSegments, selectSegmentsAfter } from "./plan-reading.ts";
+import { dividePeriod, findReplayPath, selectSegmentsAfter } from "./plan-reading.ts";
+import { selectPeriodSegments } from "./plan-position.ts";
 
 const getFile = (number: number) => `appendonly.aof.${number}.incr.aof`;
 

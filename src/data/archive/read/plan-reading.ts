@@ -2,12 +2,13 @@
 import {
   getLastArchivedFile,
   hasWholeSecond,
-  parseIncrementNumber,
-  selectSegmentsUpTo,
   type ArchiveChain,
   type ChainSegment,
   type RecoveryWindow,
+  listChainRanges,
+  withoutDamage,
 } from "../format/archive-chain.ts";
+import { parseIncrementNumber } from "../../../redis/aof-manifest.ts";
 
 /** The seconds to read from one chain, up to and including `until` (Unix ms). */
 export interface ChainPeriod extends RecoveryWindow {
@@ -37,24 +38,6 @@ export function dividePeriod(chains: readonly ArchiveChain[], period: RecoveryWi
     next = until + 1_000;
   }
   return parts;
-}
-
-/**
- * Returns the segments with the writes of a period, and the database that is selected at their start. An AOF selects a
- * database only when it changes, so without a recorded one, they start at the beginning of that AOF file.
- */
-export function selectPeriodSegments(
-  all: readonly ChainSegment[],
-  { from, until }: RecoveryWindow,
-): { segments: readonly ChainSegment[]; db: number | null } {
-  const segments = selectSegmentsUpTo(all, until);
-  const first = segments.findIndex(({ lastTime }) => lastTime !== null && lastTime * 1000 >= from);
-  if (first === -1) return { segments: [], db: null };
-  const start = segments.findLastIndex(
-    (segment, index) =>
-      index <= first && (index === 0 || segment.start === 0 || segments[index - 1]?.db !== undefined),
-  );
-  return { segments: segments.slice(start), db: segments[start - 1]?.db ?? null };
 }
 
 /** Returns the shortest sequence of chains that has every write from before `from` (Unix ms) up to the chain `activeId`, or null. */
@@ -118,4 +101,31 @@ export function selectSegmentsAfter(
   );
   const [first] = segments;
   return { segments, skippedBytes: first?.aof === position.aof ? position.end - first.start : 0 };
+}
+
+/** Returns the time before which a chain has all writes (Unix ms), or null while it is being created. The feeder finds any damage itself. */
+export function getChainEnd(chain: ArchiveChain): number | null {
+  return listChainRanges(withoutDamage(chain)).at(-1)?.until ?? null;
+}
+
+/** Returns the chain with the source's latest data. Of two that end together, that is the one which the source continues. */
+export function selectLatestChain(chains: readonly ArchiveChain[]): ArchiveChain | null {
+  const [latest = null] = chains
+    .filter((chain) => getChainEnd(chain) !== null)
+    .toSorted(
+      (a, b) =>
+        (getChainEnd(b) ?? 0) - (getChainEnd(a) ?? 0) ||
+        Number(a.ended !== null) - Number(b.ended !== null) ||
+        b.from - a.from,
+    );
+  return latest;
+}
+
+/** Returns the chain that continues `current` byte for byte on the way to `latest`, or null if only a reload leads there. */
+export function findNextChain(
+  chains: readonly ArchiveChain[],
+  current: ArchiveChain,
+  latest: ArchiveChain,
+): ArchiveChain | null {
+  return followChains(chains, current, latest.id)?.[1] ?? null;
 }

@@ -12,11 +12,8 @@ import {
   type AofStatus,
   type ServerPosition,
 } from "./aof-status.ts";
-import {
-  parseIncrementNumber,
-  selectNextIncrementalAofFiles,
-  type ArchiveChain,
-} from "../format/archive-chain.ts";
+import { selectNextIncrementalAofFiles, type ArchiveChain } from "../format/archive-chain.ts";
+import { parseIncrementNumber } from "../../../redis/aof-manifest.ts";
 import {
   listBaseLabels,
   parseBaseNumber,

@@ -1,5 +1,5 @@
 import type { DataFile } from "../../../runtimes/interface/node-data.ts";
-import { parseIncrementNumber } from "../format/archive-chain.ts";
+import { parseIncrementNumber } from "../../../redis/aof-manifest.ts";
 
 /** How far a chain reaches into its predecessor, in ms. A delay that is detected later can shorten that one. */
 export const OVERLAP_MS = 5_000;

@@ -18,7 +18,7 @@ import {
   type Release,
 } from "../../../cluster/versions/version-compatibility.ts";
 import { ACL_USERS } from "../../../config/acl-users.ts";
-import type { CommandName } from "../../../redis/command-table.ts";
+import type { CommandName } from "../../../data/commands/command-names.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import type { TlsPreflight } from "./tls-report.ts";
 import { findMoveObstacle, type RedisToValkeyMove } from "./redis-to-valkey-decision.ts";

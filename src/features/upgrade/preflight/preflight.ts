@@ -32,7 +32,7 @@ import {
   type ConnectedClient,
 } from "./preflight-report.ts";
 import { parseUsedCommands, type TrialLoadResult } from "./redis-to-valkey-decision.ts";
-import { readCommandNames } from "../../../redis/command-table.ts";
+import { readCommandNames } from "../../../data/commands/command-names.ts";
 
 const TARGET_START_TIMEOUT_MS = 30_000;
 

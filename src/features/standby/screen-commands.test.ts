@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { createCommandTable } from "../../../test/support/fixtures/command-table.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
-import { screenSegment } from "./screen-segment.ts";
+import { screenSegment } from "./screen-commands.ts";
 
 const encode = (command: string) => encodeRespCommand(command.split(" ")).toString();
 const SET = encode("SET a 1");

@@ -2,7 +2,7 @@ import { open } from "node:fs/promises";
 import { AofScanner, getCommandName, type ScannedAofCommand } from "../../data/commands/aof-scanner.ts";
 import { findRedisCommandInfo, isDataWrite, type RedisCommandTable } from "../../redis/command-table.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
-import { readFileChunks } from "./file-chunks.ts";
+import { readFileChunks } from "../../base/file-chunks.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 
 /** Takes the place of a timestamp such as `#TS:1800000000`, which a replica rejects. Both have 16 bytes. */

@@ -1,13 +1,13 @@
-import { describeError } from "../../base/errors.ts";
-import { formatAdvice } from "../../base/program-name.ts";
-import { vedette } from "../../base/remedy.ts";
-import { formatArchiveTime, type ArchiveChain } from "../../data/archive/format/archive-chain.ts";
-import { findLastIntactTime } from "../../data/archive/check/damage-decision.ts";
-import { FLUSH_SEARCH_MS } from "../../data/archive/read/flush-search.ts";
-import { rebuildAofBeforeFlush } from "../../data/archive/read/rebuild-aof.ts";
-import { formatOriginName } from "../../data/catalog/backup-ownership.ts";
-import { isStoreOutage } from "../../data/store/backup-store.ts";
-import type { RestoreSourceRequest } from "./restore-source.ts";
+import { describeError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { vedette } from "../../../base/remedy.ts";
+import { formatArchiveTime, type ArchiveChain } from "../format/archive-chain.ts";
+import { findLastIntactTime } from "../check/damage-decision.ts";
+import { FLUSH_SEARCH_MS } from "./flush-search.ts";
+import { rebuildAofBeforeFlush, type BackupDownloadOptions } from "./rebuild-aof.ts";
+import { formatOriginName } from "../../catalog/backup-ownership.ts";
+import { isStoreOutage } from "../../store/backup-store.ts";
+import type { BackupRepository } from "../../catalog/backup-catalog.ts";
 
 /**
  * Implements `--before-flush`: builds an AOF directory that ends before the first flush after `time` (Unix ms), and returns
@@ -16,7 +16,7 @@ import type { RestoreSourceRequest } from "./restore-source.ts";
  * @param covering the best chain for `time`, if there is one
  */
 export async function rebuildBeforeNextFlush(
-  request: RestoreSourceRequest,
+  request: BackupDownloadOptions & BackupRepository,
   chains: readonly ArchiveChain[],
   covering: ArchiveChain | undefined,
   time: number,
