@@ -6,24 +6,41 @@ export interface AofFiles {
   increments: string[];
 }
 
-/**
- * Parses an AOF manifest (aof.c, aofLoadManifestFromFile). Returns null if it is malformed.
- *
- * Each line is `file NAME seq N type T`, where T is `b` for the base, `i` for an incremental file, or `h` for
- * a history file that Redis is about to delete.
- */
+/** A line of a manifest. The type is `b` for the base, `i` for an incremental file, or `h` for a file that Redis is about to delete. */
+export interface AofManifestEntry {
+  name: string;
+  sequence: number;
+  type: string;
+}
+
+/** Parses each line `file NAME seq N type T` (aof.c, aofLoadManifestFromFile), with null for a malformed or truncated one. */
+export function parseAofManifestLines(text: string): (AofManifestEntry | null)[] {
+  const lines = text.split("\n").map((each) => each.trim());
+  return lines
+    .filter((line) => line !== "" && !line.startsWith("#"))
+    .map((line) => {
+      const [, quoted, name = quoted, sequence, type = ""] =
+        /^file (?:"([^"]*)"|(\S+)) seq (\d{1,15}) type ([bhi])(?: .*)?$/.exec(line) ?? [];
+      return name === undefined || name.includes("/") ? null : { name, sequence: Number(sequence), type };
+    });
+}
+
+/** Parses a whole manifest. Returns null if it is malformed. */
 export function parseAofManifest(text: string): AofFiles | null {
-  const files: AofFiles = { base: null, increments: [] };
-  for (const line of text.split("\n").map((each) => each.trim())) {
-    if (line === "" || line.startsWith("#")) continue;
-    const [, quoted, plain, type] =
-      /^file (?:"([^"]*)"|(\S+)) seq \d+ type ([bhi])(?: .*)?$/.exec(line) ?? [];
-    const name = quoted ?? plain;
-    if (name === undefined || name.includes("/")) return null;
-    if (type === "b") files.base = name;
-    if (type === "i") files.increments.push(name);
-  }
-  return files;
+  const entries = parseAofManifestLines(text);
+  const listNames = (type: string): string[] =>
+    entries.flatMap((each) => (each?.type === type ? each.name : []));
+  return entries.includes(null) ? null : { base: listNames("b").at(-1) ?? null, increments: listNames("i") };
+}
+
+/** Returns the manifest of these files. It numbers the incremental files in ascending order, as Redis requires. */
+export function formatAofManifest({ base, increments }: AofFiles): string {
+  const formatLine = (name: string, index: number, type: string): string =>
+    `file ${/[\s\\]/.test(name) ? `"${name}"` : name} seq ${index + 1} type ${type}\n`;
+  return (
+    (base === null ? "" : formatLine(base, 0, "b")) +
+    increments.map((name, index) => formatLine(name, index, "i")).join("")
+  );
 }
 
 /** The most that is read of a node's AOF manifest, in bytes. A real one has a short line for each file. */

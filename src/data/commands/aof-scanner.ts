@@ -1,3 +1,5 @@
+import { getTransactionPart, isTransactionOpen, type TransactionPart } from "./transactions.ts";
+
 const NEWLINE = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
 const ZERO = 0x30;
@@ -11,8 +13,13 @@ const ANNOTATION_PREFIX = 0x23; // #
 const MAX_LINE_BYTES = 256;
 /** A number with more digits may not be a safe integer. */
 const MAX_DIGITS = 15;
-/** Enough for the name and the argument of `SELECT`. */
-const SELECT_ARG_BYTES = 16;
+/** Enough for the commands that the scanner tracks itself: `SELECT` with its argument, `MULTI` and `EXEC`. */
+const TRACKED_ARG_BYTES = 16;
+/** The lengths of their names by the first letter, so that other names need no decoding. */
+const TRACKED_NAME_LENGTHS = new Map(
+  ["select", "multi", "exec"].map((name) => [name.charCodeAt(0), name.length]),
+);
+const LOWERCASE_BIT = 0x20;
 
 /** A command in an append-only file or in a replication stream, which has the same format. */
 export interface ScannedAofCommand {
@@ -25,6 +32,9 @@ export interface ScannedAofCommand {
   time: number | null;
   /** The database selected by this command or an earlier one; null before the first `SELECT`. */
   db: number | null;
+  part: TransactionPart;
+  /** The start of the command's transaction, or else of the command. */
+  unitStart: number;
   /** The chunk that ends the command, and the command's position in it. The position is -1 if it began in an earlier chunk. */
   chunk: Buffer;
   chunkOffset: number;
@@ -35,7 +45,7 @@ export function getCommandName({ argv: [name] }: { argv: readonly Buffer[] }): s
   return name?.toString("latin1").toLowerCase() ?? "";
 }
 
-/** Receives each scanned command, with at most `AofCommandListener.maxArgBytes` bytes of each argument. */
+/** Receives each scanned command, with at most `maxArgBytes` bytes of each argument, or 16 if that is more. */
 export interface AofCommandListener {
   /** With `Infinity`, the arguments share their memory with the scanned chunks. */
   maxArgBytes: number;
@@ -66,7 +76,10 @@ export class AofScanner {
   parseError: string | null = null;
   /** The database of the last `SELECT`, or null before the first one. */
   db: number | null = null;
+  /** That of the last command. Set it and `db` to continue an earlier scan. */
+  part: TransactionPart = "alone";
 
+  private unitStart = 0;
   private bytesRead = 0;
   private line: Buffer = Buffer.alloc(0);
   /** The bytes that remain in the current argument, including its CRLF. */
@@ -82,6 +95,11 @@ export class AofScanner {
   private lineEnd = 0;
 
   constructor(private readonly listener: AofCommandListener | null = null) {}
+
+  /** Like `completeBytes`, but without a last transaction that has no `EXEC`. */
+  get committedBytes(): number {
+    return isTransactionOpen(this.part) ? this.unitStart : this.completeBytes;
+  }
 
   /** The caller may overwrite the chunk afterward, unless the listener's `maxArgBytes` is `Infinity`. */
   push(chunk: Buffer): void {
@@ -139,9 +157,10 @@ export class AofScanner {
     return -1;
   }
 
-  /** Without a listener, only a command that may be `SELECT` needs its arguments. */
+  /** Without a listener, only a command that may be tracked needs its arguments. */
   private getArgBytes(argumentCount: number): number | null {
-    return this.listener?.maxArgBytes ?? (argumentCount === 2 ? SELECT_ARG_BYTES : null);
+    if (this.listener !== null) return Math.max(this.listener.maxArgBytes, TRACKED_ARG_BYTES);
+    return argumentCount <= 2 ? TRACKED_ARG_BYTES : null;
   }
 
   private readLine(chunk: Buffer, position: number): number {
@@ -206,9 +225,15 @@ export class AofScanner {
   private finishCommand(argv: Buffer[], chunk: Buffer, chunkOffset: number): void {
     const { start, bytesRead: end, lastTime: time } = this;
     this.completeBytes = end;
-    if (argv[0]?.length === "select".length && getCommandName({ argv }) === "select")
-      this.db = Number(argv[1]);
-    this.listener?.onCommand({ argv, start, end, time, db: this.db, chunk, chunkOffset });
+    const [first] = argv;
+    const mayBeTracked =
+      first !== undefined && TRACKED_NAME_LENGTHS.get((first[0] ?? 0) | LOWERCASE_BIT) === first.length;
+    const name = mayBeTracked ? getCommandName({ argv }) : "";
+    if (name === "select") this.db = Number(argv[1]);
+    if (name === "multi" || !isTransactionOpen(this.part)) this.unitStart = start;
+    this.part = getTransactionPart(name, this.part);
+    const { db, part, unitStart } = this;
+    this.listener?.onCommand({ argv, start, end, time, db, part, unitStart, chunk, chunkOffset });
   }
 }
 
@@ -227,6 +252,7 @@ export async function findAofOffsetAfterTime(
   let offset: number | null = null;
   const scanner = new AofScanner({
     maxArgBytes: 0,
+    maxArgs: 0,
     onCommand: ({ time, start }) => {
       if (time !== null && time > second) offset ??= start;
     },

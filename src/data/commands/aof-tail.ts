@@ -1,7 +1,7 @@
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
-import { AofScanner, getCommandName } from "./aof-scanner.ts";
+import { AofScanner } from "./aof-scanner.ts";
 
 /** The end of an incremental AOF file that no server would load. */
 export interface AofTail {
@@ -21,18 +21,10 @@ const MAX_SEARCHED_BYTES = 64 * 1024 * 1024;
  * loadSingleAppendOnlyFile). The start of another command in the tail tells the two cases apart.
  */
 export async function findAofTail(file: string, signal: AbortSignal): Promise<AofTail | null> {
-  let transactionStart: number | null = null;
-  const scanner = new AofScanner({
-    maxArgBytes: "multi".length + 1,
-    onCommand: (command) => {
-      const name = getCommandName(command);
-      if (name === "multi" || name === "exec") transactionStart = name === "multi" ? command.start : null;
-    },
-  });
+  const scanner = new AofScanner();
   for await (const chunk of createReadStream(file, { signal })) scanner.push(chunk as Buffer);
   const { size } = await stat(file);
-  const { completeBytes: start, parseError } = scanner;
-  const loadableBytes = transactionStart ?? start;
+  const { completeBytes: start, committedBytes: loadableBytes, parseError } = scanner;
   if (loadableBytes === size) return null;
   const tail = (
     await buffer(createReadStream(file, { start, end: start + MAX_SEARCHED_BYTES, signal }))

@@ -5,9 +5,7 @@ import {
   commandEntrySchema,
   fieldsSchema,
 } from "../../redis/command-table.ts";
-
-/** The commands other than data writes that a master sends to its replicas. */
-const REPLICATED_COMMANDS = new Set("select multi exec publish spublish function script".split(" "));
+import { isKeylessCommand } from "./command-kinds.ts";
 
 /** How a server accepts one of its built-in commands. */
 export interface CommandName {
@@ -38,7 +36,9 @@ export async function readCommandNames(
       command.name,
       {
         sentAs: names[originals.indexOf(command.name)] ?? null,
-        isReplicated: isDataWrite(command) || REPLICATED_COMMANDS.has(command.name),
+        isReplicated:
+          isDataWrite(command) ||
+          isKeylessCommand(command.name, "select", "transaction", "message", "function", "script"),
       },
     ]),
   );

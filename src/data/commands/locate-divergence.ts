@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
 import { AofScanner, getCommandName, type ScannedAofCommand } from "./aof-scanner.ts";
 import type { Divergence } from "../../state/failover-entries.ts";
+import { isKeylessCommand } from "./command-kinds.ts";
 
-/** Commands in the replication stream that append-only files omit or contain at different positions. */
-const NON_DATA_COMMANDS = new Set(["ping", "replconf", "select", "publish", "spublish"]);
-
-/** Returns true unless the command is replication traffic that changes no data, such as `PING` or `SELECT`. */
+/** Returns true unless the command is replication traffic that an AOF omits or has at other positions, such as `PING` or `SELECT`. */
 export function isDataCommand({ argv }: Pick<ScannedAofCommand, "argv">): boolean {
-  return argv.length > 0 && !NON_DATA_COMMANDS.has(getCommandName({ argv }));
+  return (
+    argv.length > 0 && !isKeylessCommand(getCommandName({ argv }), "select", "ping", "handshake", "message")
+  );
 }
 
 /** Counts and hashes data commands. A replication stream and an AOF with the same writes give the same result. */

@@ -1,5 +1,6 @@
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { formatAofManifest } from "../../redis/aof-manifest.ts";
 
 const AOF_DIR_NAME = "appendonlydir";
 
@@ -25,7 +26,7 @@ export async function createAofDirectory(dir: string): Promise<AofDirectory> {
   const files = {
     [BASE_FILE_NAME]: "",
     [INCREMENT_FILE_NAME]: "",
-    [`${AOF_NAME}.manifest`]: `file ${BASE_FILE_NAME} seq 1 type b\nfile ${INCREMENT_FILE_NAME} seq 1 type i\n`,
+    [`${AOF_NAME}.manifest`]: formatAofManifest({ base: BASE_FILE_NAME, increments: [INCREMENT_FILE_NAME] }),
   };
   for (const [name, text] of Object.entries(files)) await writeFile(join(path, name), text, { mode: 0o600 });
   const names = { dir: AOF_DIR_NAME, file: AOF_NAME };

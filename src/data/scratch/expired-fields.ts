@@ -5,7 +5,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { compareFeatureVersions, type Release } from "../../cluster/versions/version-compatibility.ts";
 import type { ConfLine } from "../../config/conf-parser.ts";
-import { parseAofManifest } from "../../redis/aof-manifest.ts";
+import { parseAofManifest, formatAofManifest } from "../../redis/aof-manifest.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 
@@ -23,14 +23,13 @@ const SWITCH = "SET-ALLOW-ACCESS-EXPIRED";
 export async function showExpiredFields(server: Release, dir: string, name: string): Promise<boolean> {
   if ((compareFeatureVersions(server, { product: "Redis", version: "8.4" }) ?? -1) < 0) return false;
   const path = join(dir, `${name}.manifest`);
-  const manifest = await readFile(path, "latin1");
-  if (!parseAofManifest(manifest)?.increments.length) return false;
+  const files = parseAofManifest(await readFile(path, "latin1"));
+  if (!files?.increments.length) return false;
   const file = `${randomUUID()}.aof`;
   await writeFile(join(dir, file), encodeRespCommand([DEBUG, SWITCH, "1"]), { mode: 0o600 });
-  // The incremental files must be numbered in ascending order, from 1 on.
-  const renumbered = manifest.replaceAll(/(?<= seq )\d+(?= type i)/g, (seq) => String(Number(seq) + 1));
+  const manifest = formatAofManifest({ ...files, increments: [file, ...files.increments] });
   await rm(path); // a copied file may be read-only
-  await writeFile(path, `file ${file} seq 1 type i\n${renumbered}`, { encoding: "latin1", mode: 0o600 });
+  await writeFile(path, manifest, { encoding: "latin1", mode: 0o600 });
   return true;
 }
 

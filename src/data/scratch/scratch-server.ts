@@ -38,6 +38,7 @@ import { MODULE_QUERY_COMMANDS, screenAof } from "./screen-aof.ts";
 import { describeForeignType, findUnloadableKey, parseUnloadableType } from "./unloadable-key.ts";
 import { dropsRootForServers } from "../../config/server-user.ts";
 import { shareWithServerUser } from "../../runtimes/shared/os/share-with-server-user.ts";
+import { isKeylessCommand } from "../commands/command-kinds.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const QUOTED_LOG_LINES = 6;
@@ -423,7 +424,7 @@ async function waitUntilLoaded(
  * Commands that an AOF can contain in addition to writes. Function libraries are part of the data set, and an RDB contains them
  * too. Loading a library only registers its functions; `FCALL` is disabled.
  */
-const AOF_COMMANDS = ["select", "multi", "exec", "function", "ping", "publish", "spublish"];
+const AOF_COMMAND_KINDS = ["select", "transaction", "function", "ping", "message"] as const;
 
 /**
  * Returns `settings` plus directives that disable every command that does more than read or write data.
@@ -440,9 +441,14 @@ export function restrictToAofCommands(
   table: RedisCommandTable,
   needed: readonly string[],
 ): ConfLine[] {
-  const allowed = new Set([...AOF_COMMANDS, ...needed.map((name) => name.toLowerCase())]);
+  const allowed = new Set(needed.map((name) => name.toLowerCase()));
   const isAllowed = (command: RedisCommandInfo) => {
-    if (allowed.has(command.name) || command.flags.includes("module")) return true;
+    if (
+      allowed.has(command.name) ||
+      isKeylessCommand(command.name, ...AOF_COMMAND_KINDS) ||
+      command.flags.includes("module")
+    )
+      return true;
     // Subcommands cannot be disabled individually.
     const variants = [command, ...command.subcommands.values()];
     return (

@@ -1,7 +1,7 @@
 import { buffer } from "node:stream/consumers";
 import { findAofManifestFile } from "../../data/copies/copy-contents.ts";
 import type { StoredSafetyCopy } from "../../data/copies/stored-copies.ts";
-import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../../redis/aof-manifest.ts";
+import { MAX_AOF_MANIFEST_BYTES, parseAofManifest, parseIncrementNumber } from "../../redis/aof-manifest.ts";
 import type { NodeDataFileManager } from "../../runtimes/interface/node-data.ts";
 import type { AofLayout } from "../../data/commands/locate-divergence.ts";
 
@@ -48,7 +48,7 @@ async function listAofFiles(
     .flatMap((name) => files.filter((file) => file.name === name))
     .map(({ name, bytes }) => ({
       bytes,
-      sequence: Number(/(\d+)\.incr\.aof$/.exec(name)?.[1]),
+      sequence: parseIncrementNumber(name),
       read: (start: number) => read(name, start),
     }));
   return increments.length === listed.increments.length ? { base, increments } : null;

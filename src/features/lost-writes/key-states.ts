@@ -8,6 +8,7 @@ import type { Context } from "../../engine/context.ts";
 import { isDataCommand } from "../../data/commands/locate-divergence.ts";
 import { scanBacklog, fetchReplicationInfo, type BacklogSourceNode } from "./record-divergence.ts";
 import { findAffectedKeys } from "./written-keys.ts";
+import { parseKeyId } from "../../data/commands/command-keys.ts";
 
 /** Larger values get no digest, because reading them would block the server. */
 const MAX_DIGEST_VALUE_BYTES = 64 * 1024;
@@ -84,7 +85,7 @@ export async function fetchKeyStates(
   for (let start = 0; start < ids.length; start += BATCH_SIZE) {
     const batch = ids.slice(start, start + BATCH_SIZE).map((id) => ({ id, ...parseKeyId(id) }));
     const replies = await redis.callPipelined(
-      batch.flatMap(({ db, key }) => [["SELECT", db] as const, ["MEMORY", "USAGE", key] as const]),
+      batch.flatMap(({ db, name: key }) => [["SELECT", db] as const, ["MEMORY", "USAGE", key] as const]),
       QUERY_TIMEOUT_MS,
     );
     // After a failed SELECT, the reply is about a key in another database.
@@ -92,7 +93,7 @@ export async function fetchKeyStates(
     const small = batch.filter((_, i) => typeof sizes[i] === "number" && sizes[i] <= MAX_DIGEST_VALUE_BYTES);
     for (const [i, { id }] of batch.entries()) states.set(id, sizes[i] === null ? ABSENT : null);
     const digests = await redis.callPipelined(
-      small.flatMap(({ db, key }) => [
+      small.flatMap(({ db, name: key }) => [
         ["SELECT", db] as const,
         buildKeyDigestCommand(key),
         ["EVAL", METADATA_DIGEST_SCRIPT, 1, key] as const,
@@ -110,12 +111,6 @@ function parseKeyState(valueReply: unknown, metadataReply: unknown): string | nu
   if (value.status === "absent") return ABSENT;
   if (value.status === "unknown" || typeof metadataReply !== "string") return null;
   return `${value.type} ${value.digest} ${metadataReply}`;
-}
-
-/** Splits a key ID of the form `DB:KEY` into the database number and the key bytes. */
-export function parseKeyId(id: string): { db: number; key: Buffer } {
-  const colon = id.indexOf(":");
-  return { db: Number(id.slice(0, colon)), key: Buffer.from(id.slice(colon + 1), "latin1") };
 }
 
 /**

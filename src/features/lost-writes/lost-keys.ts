@@ -5,7 +5,8 @@ import { requireMaster } from "../../engine/observe-cluster.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
 import { readKeyDigests, readLostWrites, UNTRACKED } from "../../state/lost-writes-store.ts";
 import type { LostKeys } from "../restore/keys/compare-keys.ts";
-import { fetchKeyStates, ABSENT, parseKeyId } from "./key-states.ts";
+import { fetchKeyStates, ABSENT } from "./key-states.ts";
+import { parseKeyId } from "../../data/commands/command-keys.ts";
 import { listKeys } from "./replay-decision.ts";
 import { BEING_REPLAYED } from "./replay-progress.ts";
 import { groupIntoReplayUnits, readLostWriteCommands } from "./stored-commands.ts";
@@ -36,7 +37,7 @@ export async function readLostKeys(ctx: Context, id: string, action: string): Pr
   const states = await withNodeConnection(ctx, master.id, (redis) => fetchKeyStates(redis, modified));
   const remaining = [...all].filter((key) => states.get(key) !== ABSENT);
   const keys = new Map<number, Set<string>>();
-  for (const { db, key } of remaining.map(parseKeyId))
+  for (const { db, name: key } of remaining.map(parseKeyId))
     keys.set(db, (keys.get(db) ?? new Set<string>()).add(key.toString("latin1")));
   return { id, keys, deleted: all.size - remaining.length };
 }

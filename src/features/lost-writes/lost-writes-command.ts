@@ -30,7 +30,7 @@ import { renderTable } from "../../terminal/table.ts";
 import { renderPrefixCounts } from "../../data/keys/key-prefixes.ts";
 import { collectLostWrites } from "./collect-lost-writes.ts";
 import { describeLostWrites } from "./describe-losses.ts";
-import { parseKeyId } from "./key-states.ts";
+import { parseKeyId } from "../../data/commands/command-keys.ts";
 import {
   countReplayedWrites,
   replayLostWritesOperation,
@@ -48,6 +48,7 @@ import {
 import { listAnswers, type LossAnswer } from "./list-answers.ts";
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
 import { ignoreFileInGit } from "../../state/git-ignore.ts";
+import { isTransactionBoundary } from "../../data/commands/transactions.ts";
 
 /** The number of closed failovers, and of writes per failover, that the text output shows without an ID. */
 const PREVIEW_COUNT = 20;
@@ -219,16 +220,15 @@ async function readEntryForDisplay(
   { limit, maxArgBytes }: { limit: number; maxArgBytes: number },
 ): Promise<LostWritesListing> {
   const commands: LostWritesListing["commands"] = [];
-  for await (const { db, time, argv } of readLostWriteCommands(runtime.store, entry, maxArgBytes)) {
+  for await (const { db, time, argv, part } of readLostWriteCommands(runtime.store, entry, maxArgBytes)) {
     if (commands.length >= limit) break;
-    const name = getCommandName({ argv });
-    if (name === "multi" || name === "exec") continue;
+    if (isTransactionBoundary(part)) continue;
     const info = table && findRedisCommandInfo(table, argv);
     const keys = table === null ? argv.slice(1, 2) : ((info && findCommandKeys(info, argv)) ?? []);
     commands.push({
       time,
       db,
-      command: name.toUpperCase(),
+      command: getCommandName({ argv }).toUpperCase(),
       keys,
       argv,
     });
@@ -433,7 +433,7 @@ function formatKeyCell([first, ...others]: readonly Buffer[]): string {
 
 function formatKeyList(keys: readonly string[]): string {
   const names = keys.slice(0, MAX_LISTED_KEYS).map((id) => {
-    const { db, key } = parseKeyId(id);
+    const { db, name: key } = parseKeyId(id);
     return db === 0 ? escapeName(key) : `${escapeName(key)} (db ${db})`;
   });
   const hiddenCount = keys.length - names.length;

@@ -1,9 +1,10 @@
 import { AofScanner, getCommandName, type ScannedAofCommand } from "../../data/commands/aof-scanner.ts";
-import { findAffectedKeys, formatKeyId } from "./written-keys.ts";
+import { findAffectedKeys } from "./written-keys.ts";
 import type { RedisCommandTable } from "../../redis/command-table.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
-import { parseKeyId } from "./key-states.ts";
+import { parseKeyId, getKeyId } from "../../data/commands/command-keys.ts";
 import { isDataCommand } from "../../data/commands/locate-divergence.ts";
+import { UnitCollector, isTransactionBoundary } from "../../data/commands/transactions.ts";
 
 // A master writes a DEL or UNLINK for each key that expires (propagateDeletion in the Redis source), which looks exactly like
 // a client's. Its successor expires the same keys, so these deletions are recognized by their effect.
@@ -26,26 +27,24 @@ export async function listDeletions(
 ): Promise<Deletion[]> {
   const deletions: Deletion[] = [];
   let written: Set<string> | null = new Set();
-  let unit: (Deletion & { hasWrite: boolean; isTransaction: boolean }) | null = null;
-  const onCommand = ({ argv, db, start, end }: ScannedAofCommand) => {
-    const name = getCommandName({ argv });
+  /** `key` is set for a deletion that could be an expiration. */
+  const units = new UnitCollector<{ start: number; end: number; key: string | null; isWrite: boolean }>();
+  const onCommand = ({ argv, db: selected, start, end, part }: ScannedAofCommand) => {
     if (written === null || !isDataCommand({ argv })) return;
-    const current = (unit ??= { ranges: [], keys: [], hasWrite: false, isTransaction: name === "multi" });
-    current.ranges.push({ start, end });
-    const [, key] = argv;
+    const [db, name] = [selected ?? 0, argv.length === 2 ? argv[1] : undefined];
     const isSingle =
-      /^(del|unlink)$/.test(name) && argv.length === 2 && key !== undefined && key.length < MAX_KEY_BYTES;
-    if (isSingle && !written.has(formatKeyId(db ?? 0, key))) current.keys.push(formatKeyId(db ?? 0, key));
-    else if (name !== "multi" && name !== "exec") {
-      current.hasWrite = true;
-      const keys = findAffectedKeys(table, { db: db ?? 0, argv });
-      for (const id of keys ?? []) written.add(id);
-      if (keys === null) written = null;
-    }
-    if (current.isTransaction && name !== "exec") return;
-    if (!current.hasWrite) deletions.push({ ranges: current.ranges, keys: current.keys });
-    if (deletions.length + (written?.size ?? 0) >= MAX_KEYS) written = null;
-    unit = null;
+      /^(del|unlink)$/.test(getCommandName({ argv })) && name !== undefined && name.length < MAX_KEY_BYTES;
+    const key = isSingle && !written.has(getKeyId({ db, name })) ? getKeyId({ db, name }) : null;
+    const isWrite = key === null && !isTransactionBoundary(part);
+    const keys = isWrite ? findAffectedKeys(table, { db, argv }) : [];
+    for (const id of keys ?? []) written.add(id);
+    const unit = units.add(part, { start, end, key, isWrite });
+    if (unit?.every((each) => !each.isWrite) === true)
+      deletions.push({
+        ranges: unit.map(({ start, end }) => ({ start, end })),
+        keys: unit.flatMap((each) => each.key ?? []),
+      });
+    if (keys === null || deletions.length + written.size >= MAX_KEYS) written = null;
   };
   const scanner = new AofScanner({ maxArgBytes: MAX_KEY_BYTES, onCommand });
   for await (const chunk of chunks) {
@@ -72,7 +71,7 @@ export async function sortDeletions(
   for (let start = 0; start < ids.length; start += BATCH_SIZE) {
     const batch = ids.slice(start, start + BATCH_SIZE);
     const replies = await redis.callPipelined(
-      batch.map(parseKeyId).flatMap(({ db, key }) => [["SELECT", db] as const, ["PTTL", key] as const]),
+      batch.map(parseKeyId).flatMap(({ db, name }) => [["SELECT", db] as const, ["PTTL", name] as const]),
     );
     for (const [index, id] of batch.entries()) {
       const ttl = replies[2 * index] === "OK" ? replies[2 * index + 1] : null;

@@ -21,13 +21,8 @@ import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";
 import type { Operation } from "../../engine/operation.ts";
-import {
-  buildKeyStateCommand,
-  isKeyUnchanged,
-  parseKeyStateReply,
-  parseKeyId,
-  fetchKeyStates,
-} from "./key-states.ts";
+import { buildKeyStateCommand, isKeyUnchanged, parseKeyStateReply, fetchKeyStates } from "./key-states.ts";
+import { parseKeyId } from "../../data/commands/command-keys.ts";
 import {
   decideReplay,
   listBlockedScopes,
@@ -274,7 +269,7 @@ async function replayOrSkipUnits(
   }
   await consumeSkipped(yieldSkippedUnits());
   const prefixes = new PrefixCounter();
-  for (const { db, key } of [...skippedKeys].map(parseKeyId)) prefixes.add(db, key);
+  for (const { db, name: key } of [...skippedKeys].map(parseKeyId)) prefixes.add(db, key);
   const failover = (await readFailoverLog(runtime.store)).find(({ id }) => id === entry.id);
   return {
     ...counts,
@@ -350,10 +345,12 @@ class GuardedReplayWriter {
   async write(units: readonly ReplayUnit[], keysToRecord: readonly string[]): Promise<SkippedUnit[]> {
     const { redis } = this;
     const keys = this.listCandidateKeys(units);
-    const watchCommands = keys.map(parseKeyId).flatMap(({ db, key }): [string, ...RedisArgument[]][] => [
-      ["SELECT", db],
-      ["WATCH", key],
-    ]);
+    const watchCommands = keys
+      .map(parseKeyId)
+      .flatMap(({ db, name: key }): [string, ...RedisArgument[]][] => [
+        ["SELECT", db],
+        ["WATCH", key],
+      ]);
     const watchReplies = await redis.callPipelined(watchCommands, REPLAY_TIMEOUT_MS);
     // Without WATCH, the transaction could overwrite a client's write. `fetchKeyStates` handles a failed SELECT.
     const watchError = watchReplies.find((reply, i) => watchCommands[i]?.[0] === "WATCH" && reply !== "OK");
@@ -378,7 +375,7 @@ class GuardedReplayWriter {
     const keysToRead = keysToRecord.filter((key) => written.has(key));
     const readCommands = keysToRead
       .map(parseKeyId)
-      .flatMap(({ db, key }) => [["SELECT", db] as const, buildKeyStateCommand(key)]);
+      .flatMap(({ db, name: key }) => [["SELECT", db] as const, buildKeyStateCommand(key)]);
     const newKeys = [...written].filter((key) => !this.sentKeys.has(key));
     for (const key of newKeys) this.sentKeys.add(key);
     const replies = await redis.callPipelined(

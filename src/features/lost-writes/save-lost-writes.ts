@@ -24,6 +24,7 @@ import { selectBacklogSourceNode } from "./record-divergence.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import type { Divergence, FailoverEntry } from "../../state/failover-entries.ts";
+import { isTransactionBoundary } from "../../data/commands/transactions.ts";
 
 /** Maximum number of keys whose state on the new master is recorded. Any further keys count as modified. */
 const MAX_TRACKED_KEYS = 100_000;
@@ -101,9 +102,9 @@ export async function saveUnreplicatedWrites(
   const found = { commands: 0, earlyCommands: 0, drillCommands: 0, hasEnd: false };
   const scan = new AofScanner({
     maxArgBytes: MAX_KEY_BYTES,
-    onCommand: ({ db, argv, time }) => {
+    onCommand: ({ db, argv, time, part }) => {
       found.hasEnd = getCommandName({ argv }) === "ping" && String(argv[1]) === END_OF_WRITES[1];
-      if (!isDataCommand({ argv }) || /^(multi|exec)$/.test(getCommandName({ argv }))) return;
+      if (!isDataCommand({ argv }) || isTransactionBoundary(part)) return;
       if (isDrillWrite({ argv })) {
         found.drillCommands += 1;
         return;

@@ -16,6 +16,11 @@ import { ALL_KEYS, type ReplayCandidate } from "./replay-decision.ts";
 import { findAffectedKeys, findExpiryTime, findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import type { LossAnswer } from "./list-answers.ts";
+import {
+  type TransactionPart,
+  UnitCollector,
+  isTransactionBoundary,
+} from "../../data/commands/transactions.ts";
 
 /** A lost write command as read from the store. */
 export interface LostWriteCommand {
@@ -27,6 +32,7 @@ export interface LostWriteCommand {
    * timestamps.
    */
   time: number | null;
+  part: TransactionPart;
 }
 
 /**
@@ -63,9 +69,9 @@ export async function* parseWriteCommands(
   const scan = new AofScanner({
     maxArgBytes,
     onCommand: (command) => {
-      const { db, argv, time } = command;
+      const { db, argv, time, part } = command;
       if (isDataCommand(command) && !isDrillWrite(command))
-        parsed.push({ db: db ?? 0, argv, time: time === null ? null : time * 1000 });
+        parsed.push({ db: db ?? 0, argv, time: time === null ? null : time * 1000, part });
     },
   });
   for await (const chunk of chunks) {
@@ -102,23 +108,15 @@ export interface ReplayUnit extends ReplayCandidate {
   bytes: number;
 }
 
-/**
- * Groups commands into single writes and transactions. Drops a transaction without `EXEC`, as Redis does when
- * it loads an AOF (aof.c, loadSingleAppendOnlyFile).
- */
+/** Groups commands into single writes and complete transactions. */
 export async function* groupIntoReplayUnits(
   commands: AsyncIterable<LostWriteCommand>,
   table: RedisCommandTable,
 ): AsyncGenerator<ReplayUnit> {
-  let transaction: LostWriteCommand[] | null = null;
+  const units = new UnitCollector<LostWriteCommand>();
   for await (const command of commands) {
-    const name = getCommandName(command);
-    if (name === "multi") transaction = [];
-    else if (name === "exec") {
-      if (transaction !== null && transaction.length > 0) yield createReplayUnit(transaction, table);
-      transaction = null;
-    } else if (transaction === null) yield createReplayUnit([command], table);
-    else transaction.push(command);
+    const unit = units.add(command.part, isTransactionBoundary(command.part) ? null : command);
+    if (unit !== null) yield createReplayUnit(unit, table);
   }
 }
 

@@ -1,11 +1,13 @@
 import {
   findRedisCommandInfo,
-  findCommandKeys,
   isDataWrite,
   isInternalCommand,
   type RedisCommandTable,
+  type RedisCommandInfo,
 } from "../../redis/command-table.ts";
 import type { ScannedAofCommand } from "../../data/commands/aof-scanner.ts";
+import { findWriteKeys, getKeyId } from "../../data/commands/command-keys.ts";
+import { isKeylessCommand } from "../../data/commands/command-kinds.ts";
 
 /**
  * The prefix of all keys that drills, tests and benchmarks write, one key per command. Losing these writes is
@@ -24,7 +26,7 @@ interface DatabaseCommand {
 }
 
 /**
- * Returns the IDs (see `formatKeyId`) of all keys that a command reads or writes, or null if `--apply` must
+ * Returns the IDs (see `getKeyId`) of all keys that a command reads or writes, or null if `--apply` must
  * not run the command.
  *
  * `--apply` runs only writes with known keys that the server does not list in `@dangerous`.
@@ -35,10 +37,7 @@ export function findKeysIfReplayable(
 ): string[] | null {
   const info = findRedisCommandInfo(table, argv);
   if (info === null || !isDataWrite(info) || info.categories.includes("@dangerous")) return null;
-  if (isInternalCommand(info)) return null;
-  const keys = findCommandKeys(info, argv) ?? [];
-  if (keys.length === 0) return null;
-  return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, argv)];
+  return isInternalCommand(info) || info.keySpecs === null ? null : listKeyIds(info, db, argv);
 }
 
 /**
@@ -60,28 +59,13 @@ export function findExpiryTime({ argv }: Pick<DatabaseCommand, "argv">): number 
 export function findAffectedKeys(table: RedisCommandTable, { db, argv }: DatabaseCommand): string[] | null {
   const info = findRedisCommandInfo(table, argv);
   if (info === null) return null;
-  if (info.categories.includes("@transaction") || /^(?:function|script)\b/.test(info.name)) return [];
-  const keys = findCommandKeys(info, argv) ?? argv.slice(1);
-  if (keys.length === 0) return null;
-  return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, argv)];
+  return isKeylessCommand(info.name, "transaction", "function", "script") ? [] : listKeyIds(info, db, argv);
 }
 
-/**
- * Returns the keys that `MOVE key db` and `COPY source destination DB db` write in another database. Key
- * specifications do not describe databases.
- */
-function findKeysInOtherDatabases(name: string, argv: readonly Buffer[]): string[] {
-  const [, first, second] = argv;
-  if (first === undefined || second === undefined) return [];
-  if (name === "move") return [formatKeyId(Number(second), first)];
-  if (name !== "copy") return [];
-  const databases = argv.filter((_, index) => index > 3 && String(argv[index - 1]).toLowerCase() === "db");
-  return databases.map((db) => formatKeyId(Number(db), second));
-}
-
-/**
- * Returns the ID of a key in the form `DB:KEY`. The key is decoded as Latin-1, which preserves every byte.
- */
-export function formatKeyId(db: number, key: Buffer): string {
-  return `${db}:${key.toString("latin1")}`;
+/** Returns null for a command without keys. If their positions are unknown, any argument may be one. */
+function listKeyIds(info: RedisCommandInfo, db: number, argv: readonly Buffer[]): string[] | null {
+  const { written, read } = findWriteKeys(info, db, argv);
+  const keys =
+    info.keySpecs === null ? argv.slice(1).map((name) => ({ db, name })) : [...(read ?? []), ...written];
+  return keys.length === 0 ? null : keys.map(getKeyId);
 }

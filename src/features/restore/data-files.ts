@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import type { FileSizes, FileToInstall } from "../../runtimes/interface/node-data.ts";
 import type { ConfLine } from "../../config/conf-parser.ts";
 import type { RedisNode } from "../../config/topology.ts";
+import { formatAofManifest } from "../../redis/aof-manifest.ts";
 
 /**
  * Tells safe start that the files were installed on purpose and completely (`has_current_files` in
@@ -26,7 +27,7 @@ export function planRdbInstallFiles(node: RedisNode, version: string | null, rdb
   const base = `${file}.1.base.rdb`;
   return [
     { path: `${dir}/${base}`, content: { from: rdb } },
-    { path: `${dir}/${file}.manifest`, content: { text: `file ${base} seq 1 type b\n` } },
+    { path: `${dir}/${file}.manifest`, content: { text: formatAofManifest({ base, increments: [] }) } },
     INSTALLED_MARKER,
   ];
 }

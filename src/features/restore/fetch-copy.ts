@@ -13,6 +13,7 @@ import type { RestoreSourceRequest } from "./restore-source.ts";
 import { findAofTail } from "../../data/commands/aof-tail.ts";
 import { findUnloadableWrites } from "../../data/copies/copy-contents.ts";
 import { findSafetyCopy, type CatalogedCopy } from "../../data/copies/copy-catalog.ts";
+import { type AofFiles, formatAofManifest } from "../../redis/aof-manifest.ts";
 
 /** A safety copy has missing or corrupt files. */
 export class DamagedCopyError extends VedetteError {
@@ -121,13 +122,13 @@ async function fetchAof(
   const fetched: FetchedCopy = { path: join(dir, "appendonlydir"), damage: [], warnings: [] };
   await mkdir(fetched.path, { mode: 0o700 });
   const baseName = "appendonly.aof.1.base.rdb";
-  const manifest = base === null ? [] : [`file ${baseName} seq 1 type b\n`];
+  const files: AofFiles = { base: base && baseName, increments: [] };
   if (base !== null) await download(base, join(fetched.path, baseName));
   for (const [index, file] of increments.entries()) {
     const name = `appendonly.aof.${index + 1}.incr.aof`;
     const path = join(fetched.path, name);
     await download(file, path);
-    manifest.push(`file ${name} seq ${index + 1} type i\n`);
+    files.increments.push(name);
     const tail = await findAofTail(path, signal);
     if (tail === null) continue;
     await truncate(path, tail.loadableBytes);
@@ -140,6 +141,6 @@ async function fetchAof(
     else fetched.warnings.push(`${id} ends within a write, as after a crash; the load cuts off ${amount}`);
     break;
   }
-  await writeFile(join(fetched.path, "appendonly.aof.manifest"), manifest.join(""), { mode: 0o600 });
+  await writeFile(join(fetched.path, "appendonly.aof.manifest"), formatAofManifest(files), { mode: 0o600 });
   return fetched;
 }

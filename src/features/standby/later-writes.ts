@@ -11,8 +11,7 @@ import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../../redis/aof-manife
 import { findReplacement } from "../../data/archive/takeover/take-over.ts";
 import { findPreviousMaster } from "../restore/previous-data.ts";
 import { describeDataReplacement } from "./plan-standby-up.ts";
-
-const FRAMING_COMMANDS = new Set(["select", "multi", "exec"]);
+import { isKeylessCommand } from "../../data/commands/command-kinds.ts";
 
 /**
  * Describes what a conversion to a standby does to a cluster's data.
@@ -73,7 +72,7 @@ async function countWritesSince(
       maxArgs: 1,
       onCommand: (command) => {
         const at = (command.time ?? 0) * 1000;
-        if (at + 1000 <= from || FRAMING_COMMANDS.has(getCommandName(command))) return;
+        if (at + 1000 <= from || isKeylessCommand(getCommandName(command), "select", "transaction")) return;
         result.count += 1;
         result.lastAt = at;
       },

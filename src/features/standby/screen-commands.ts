@@ -1,15 +1,25 @@
 import { open } from "node:fs/promises";
 import { AofScanner, getCommandName, type ScannedAofCommand } from "../../data/commands/aof-scanner.ts";
-import { findRedisCommandInfo, isDataWrite, type RedisCommandTable } from "../../redis/command-table.ts";
+import {
+  findRedisCommandInfo,
+  isDataWrite,
+  type RedisCommandTable,
+  type RedisCommandInfo,
+} from "../../redis/command-table.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { readFileChunks } from "../../base/file-chunks.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
+import { isKeylessCommand } from "../../data/commands/command-kinds.ts";
+import { isTransactionOpen } from "../../data/commands/transactions.ts";
 
 /** Takes the place of a timestamp such as `#TS:1800000000`, which a replica rejects. Both have 16 bytes. */
 const FILLER = encodeRespCommand(["DBSIZE"]);
 
-/** The commands other than data writes that belong to the data. */
-const STRUCTURE_COMMANDS = /^(?:select|multi|exec|function\|(?:load|delete|flush|restore))$/;
+/** Returns true for a command that belongs to the data. That includes a change of the function libraries. */
+const isDataPart = (info: RedisCommandInfo): boolean =>
+  isDataWrite(info) ||
+  isKeylessCommand(info.name, "select", "transaction") ||
+  (isKeylessCommand(info.name, "function") && info.flags.includes("write"));
 
 /** What the fed node accepts. */
 export interface CommandRules {
@@ -58,7 +68,7 @@ export async function screenSegment(
     skipTimestamps(start + command.start);
     if (result.problem !== null) return;
     const info = findRedisCommandInfo(rules.table, command.argv);
-    if (info === null || !(isDataWrite(info) || STRUCTURE_COMMANDS.test(info.name))) {
+    if (info === null || !isDataPart(info)) {
       const text = JSON.stringify(getCommandName(command).slice(0, 40).toUpperCase());
       const reason = info === null ? "the standby's server does not know" : "changes no data";
       result.problem = new StandbyProblemError("command", `${name} has the command ${text}, which ${reason}`);
@@ -68,12 +78,13 @@ export async function screenSegment(
         `${name} writes to database ${command.db}, but the standby has ${rules.databases} databases`,
       );
     else {
-      if (info.name === "multi" || info.name === "exec") result.isInTransaction = info.name === "multi";
+      result.isInTransaction = isTransactionOpen(command.part);
       if (info.name === "hpersist") result.hasPersist = true;
       advance(start + command.end);
     }
   };
   const scanner = new AofScanner({ maxArgBytes: 64, maxArgs: 2, onCommand });
+  if (isInTransaction) scanner.part = "body";
   for await (const chunk of readFileChunks(path, start)) scanner.push(chunk);
   await using file = await open(path, "r+");
   skipTimestamps(start + scanner.completeBytes);

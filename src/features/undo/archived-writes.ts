@@ -6,6 +6,8 @@ import {
 } from "../../redis/command-table.ts";
 import { REPAIR_MARKER } from "../../data/keys/replace-keys.ts";
 import { type WriteKeys, findWriteKeys } from "../../data/commands/command-keys.ts";
+import { UnitCollector } from "../../data/commands/transactions.ts";
+import { isKeylessCommand } from "../../data/commands/command-kinds.ts";
 
 /** A command in the archive that changes keys, or that the cluster's server does not know. */
 export interface ArchivedWrite {
@@ -25,9 +27,6 @@ export interface ArchivedWrite {
 
 const MARKER_NAME = Buffer.from(REPAIR_MARKER);
 
-/** The commands in an AOF that change no key. */
-const IGNORED_COMMANDS = /^(?:select|ping|s?publish|(?:script|function)\|\w+)$/;
-
 /**
  * Returns a scanner that passes on each single write, or all writes of a transaction. A script appears as the transaction
  * of its writes. A transaction without `EXEC` is held back.
@@ -37,26 +36,26 @@ export function createWriteScanner(
   onWrites: (writes: ArchivedWrite[]) => void,
   onMarker: (marker: string) => void = () => {},
 ): AofScanner {
-  let transaction: ArchivedWrite[] | null = null;
+  const units = new UnitCollector<ArchivedWrite>();
   let marker: string | null = null;
   return new AofScanner({
     maxArgBytes: Infinity,
     onCommand: (command) => {
-      const info = findRedisCommandInfo(table, command.argv);
+      const { argv, part, db, time } = command;
+      const info = findRedisCommandInfo(table, argv);
       const name = info?.name ?? getCommandName(command);
-      if (name === "multi" || name === "exec") {
-        if (name === "exec" && transaction !== null && transaction.length > 0) onWrites(transaction);
-        transaction = name === "multi" ? [] : null;
-        marker = null;
-      } else if (transaction !== null && command.argv[1]?.equals(MARKER_NAME) === true) {
-        if (name === "set") onMarker((marker = String(command.argv[2])));
-      } else if (!IGNORED_COMMANDS.test(name)) {
-        // A timestamp can fall within a transaction, which has only one time.
-        const time = transaction?.[0]?.time ?? (command.time === null ? -1 : command.time * 1000);
-        const write = { name, info, db: command.db ?? 0, time, command, marker, keys: null };
-        if (transaction === null) onWrites([write]);
-        else transaction.push(write);
-      }
+      const isMarker = part === "body" && argv[1]?.equals(MARKER_NAME) === true;
+      if (part !== "body") marker = null;
+      if (isMarker && name === "set") onMarker((marker = String(argv[2])));
+      const write =
+        isMarker || isKeylessCommand(name)
+          ? null
+          : { name, info, db: db ?? 0, time: time === null ? -1 : time * 1000, command, marker, keys: null };
+      const writes = units.add(part, write);
+      if (writes === null) return;
+      // A timestamp can fall within a transaction, which has only one time.
+      for (const each of writes) each.time = writes[0]?.time ?? -1;
+      onWrites(writes);
     },
   });
 }
@@ -65,6 +64,3 @@ export const isFlush = ({ name }: ArchivedWrite): boolean => name === "flushall"
 
 export const getWriteKeys = (write: ArchivedWrite): WriteKeys =>
   (write.keys ??= findWriteKeys(write.info, write.db, write.command.argv));
-
-/** Returns the first word of a command's original name. The temporary server renames no command. */
-export const getCommandWord = (name: string): string => name.split("|")[0] ?? "";

@@ -1,5 +1,6 @@
 // Which later writes an undo carries over to a key's earlier value, and on what condition.
-import { getCommandWord, getWriteKeys, type ArchivedWrite } from "./archived-writes.ts";
+import { getWriteKeys, type ArchivedWrite } from "./archived-writes.ts";
+import { getCommandWord } from "../../data/commands/command-kinds.ts";
 import type { KeyRef } from "../../data/commands/command-keys.ts";
 
 /**

@@ -26,7 +26,7 @@ import {
   detectFailover,
   requireKeyRestoreMaster,
 } from "../../data/keys/key-master.ts";
-import { getCommandWord } from "./archived-writes.ts";
+import { getCommandWord } from "../../data/commands/command-kinds.ts";
 import { formatUndoMarker } from "./earlier-undos.ts";
 import { describeKey, type KeyExample } from "./key-examples.ts";
 import { needsRoom, repairUnits, type RepairJob } from "./repair-units.ts";

@@ -6,7 +6,8 @@ import type { CliOptions } from "../../terminal/options.ts";
 import { parseTimeArgument } from "../../terminal/time-options.ts";
 import { formatArchiveTime, type RecoveryWindow } from "../../data/archive/format/archive-chain.ts";
 import { formatKeyOptions, parseDatabases, parsePatterns } from "../../terminal/recovery/key-options.ts";
-import { getCommandWord, type ArchivedWrite } from "./archived-writes.ts";
+import type { ArchivedWrite } from "./archived-writes.ts";
+import { getCommandWord } from "../../data/commands/command-kinds.ts";
 import type { KeyRef } from "../../data/commands/command-keys.ts";
 
 /** Selects writes by their second, and by their keys and commands. `from` and `until` (Unix ms) enclose all periods. */

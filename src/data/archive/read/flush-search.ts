@@ -24,16 +24,13 @@ export async function findFlush(
       .map(({ args: [from = "", to = ""] }) => [to.toLowerCase(), from.toLowerCase()]),
   );
   let found: { offset: number; second: number } | null = null;
-  let transactionStart: number | null = null;
   const scanner = new AofScanner({
     maxArgBytes: 128,
-    onCommand: ({ argv, start, time, db }) => {
+    onCommand: ({ argv, unitStart, time, db }) => {
       const sent = getCommandName({ argv });
       const name = originalNames.get(sent) ?? sent;
-      if (name === "multi" || name === "exec") transactionStart = name === "multi" ? start : null;
       const isFlush = name === "flushall" || (name === "flushdb" && isSelected(db ?? 0));
-      if (isFlush && time !== null && time > second)
-        found ??= { offset: transactionStart ?? start, second: time };
+      if (isFlush && time !== null && time > second) found ??= { offset: unitStart, second: time };
     },
   });
   for await (const chunk of chunks) {

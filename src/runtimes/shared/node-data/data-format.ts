@@ -1,5 +1,6 @@
 import { parseWorkingConf } from "../../../config/conf-parser.ts";
 import { getDataLocation, type DataFileProbes } from "./orphaned-data.ts";
+import { parseAofManifestLines } from "../../../redis/aof-manifest.ts";
 
 /**
  * The number of bytes to read from the start of a file. That is enough for the server version in an RDB file,
@@ -36,8 +37,7 @@ export function detectOnDiskDataFormat(
   const manifest = readHead(`${path}/${aofName}.manifest`);
   if (manifest === "")
     return parseDataFormat(readHead(`${path.slice(0, path.lastIndexOf("/"))}/${aofName}`), false);
-  const [, quoted, plain] = /^file (?:"([^"]*)"|(\S+)) seq \d+ type b/m.exec(manifest) ?? [];
-  const base = quoted ?? plain;
+  const base = parseAofManifestLines(manifest).find((line) => line?.type === "b")?.name;
   return parseDataFormat(base === undefined ? "" : readHead(`${path}/${base}`), true);
 }
 

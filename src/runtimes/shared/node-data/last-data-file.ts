@@ -2,6 +2,7 @@ import { basename } from "node:path/posix";
 import { parseWorkingConf, type ConfLine } from "../../../config/conf-parser.ts";
 import { readRdbAuxFields } from "../../../redis/rdb-keys.ts";
 import { getDataLocation, type DataFileProbes } from "./orphaned-data.ts";
+import { parseAofManifestLines } from "../../../redis/aof-manifest.ts";
 
 /** The last file that a node loads. `path` is relative to the data directory. */
 export type LastDataFile =
@@ -26,10 +27,10 @@ export function findLastDataFile(
   ]);
   if (aofName === null) return parseRdbPosition(readHead(path));
   const manifest = readHead(`${path}/${aofName}.manifest`);
-  const [, sequence] = [...manifest.matchAll(/ seq (\d{1,15}) type i/g)].at(-1) ?? [];
+  const sequence = parseAofManifestLines(manifest).findLast((line) => line?.type === "i")?.sequence;
   if (sequence === undefined) return null;
   const file = `${basename(path)}/${aofName}.${sequence}.incr.aof`;
-  return { format: "aof", sequence: Number(sequence), path: file };
+  return { format: "aof", sequence, path: file };
 }
 
 function parseRdbPosition(head: string): LastDataFile | null {
