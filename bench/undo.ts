@@ -3,13 +3,17 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { createGunzip } from "node:zlib";
-import { formatArchiveTime, type RecoveryWindow } from "../src/data/archive/format/archive-chain.ts";
-import { listChainSegments } from "../src/data/archive/read/read-segments.ts";
+import {
+  formatArchiveTime,
+  type RecoveryWindow,
+  selectSegmentsUpTo,
+} from "../src/data/archive/format/archive-chain.ts";
+import { listChainFiles, readChainIndex } from "../src/data/archive/format/chain-store.ts";
 import { loadBackupOwnerIdentity } from "../src/data/catalog/backup-ownership.ts";
 import { DirectoryBackupStore } from "../src/data/store/directory-store.ts";
 import { readOwnChains } from "../src/data/archive/read/own-chains.ts";
 import { dividePeriod } from "../src/data/archive/read/plan-reading.ts";
-import { selectPeriodSegments } from "../src/data/archive/read/plan-position.ts";
+import { findPeriodStart, selectRemainingSegments } from "../src/data/archive/read/plan-position.ts";
 import { requireMaster, withServer } from "../test/workload/cluster-access.ts";
 import { runWithPeakMemory } from "./backup.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
@@ -134,9 +138,13 @@ async function timeDecompression(
   });
   const startedAt = performance.now();
   let bytes = 0;
-  for (const { chain, ...part } of dividePeriod(chains, period))
-    for (const { file } of selectPeriodSegments(await listChainSegments(store, chain, "reading"), part)
-      .segments)
+  for (const { chain, ...part } of dividePeriod(chains, period)) {
+    const index = await readChainIndex(store, chain, await listChainFiles(store, chain.id));
+    const start = findPeriodStart({ ...index, chain }, part);
+    for (const { file } of selectRemainingSegments(
+      selectSegmentsUpTo(index.segments, part.until),
+      start.bytes,
+    ).segments)
       await pipeline(
         createReadStream(join(dir, file)),
         createGunzip({ chunkSize: 2 ** 20 }),
@@ -144,6 +152,7 @@ async function timeDecompression(
           for await (const chunk of chunks) bytes += chunk.length;
         },
       );
+  }
   log(`the period has ${Math.round(bytes / 2 ** 20)} MB of commands`);
   return performance.now() - startedAt;
 }

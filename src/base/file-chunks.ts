@@ -3,12 +3,12 @@ import { open } from "node:fs/promises";
 const CHUNK_BYTES = 512 * 1024;
 
 /**
- * Yields a range of a file. Each chunk overwrites the one before it, because a stream's buffers would pile up until the
+ * Yields a file from `start` on. Each chunk overwrites the one before it, because a stream's buffers would pile up until the
  * next garbage collection.
  */
-export async function* readFileChunks(path: string, start: number, end = Infinity): AsyncGenerator<Buffer> {
+export async function* readFileChunks(path: string, start: number): AsyncGenerator<Buffer> {
   await using file = await open(path);
-  const last = Math.min(end, (await file.stat()).size);
+  const last = (await file.stat()).size;
   const buffer = Buffer.allocUnsafe(Math.max(0, Math.min(CHUNK_BYTES, last - start)));
   for (let position = start; position < last;) {
     const { bytesRead } = await file.read(buffer, 0, Math.min(buffer.length, last - position), position);

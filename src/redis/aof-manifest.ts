@@ -48,5 +48,5 @@ export const MAX_AOF_MANIFEST_BYTES = 1024 * 1024;
 
 /** Returns the sequence number of an incremental file, or 0 for any other name. */
 export function parseIncrementNumber(name: string): number {
-  return Number(/\.(\d+)\.incr\.aof$/.exec(name)?.[1] ?? 0);
+  return Number(/(?:^|\.)(\d+)\.incr\.aof$/.exec(name)?.[1] ?? 0);
 }

@@ -10,6 +10,9 @@ import { isStoreError, StoreFileMissingError, type BackupStore } from "./backup-
 /** A stored file is missing, no longer matches its manifest, or cannot be decoded. */
 export class DamagedBackupError extends VedetteError {}
 
+/** The kind of damage in which the store certainly lacks the file. */
+export class MissingBackupFileError extends DamagedBackupError {}
+
 export interface FetchStoredFileRequest {
   store: BackupStore;
   identities: readonly string[];
@@ -83,7 +86,7 @@ class CheckedDownload {
     private readonly next?: Advice,
   ) {
     this.stored = new ChecksumStream(request.onBytes, expected.bytes);
-    this.plain = new ChecksumStream(() => {}, expected.plainBytes);
+    this.plain = new ChecksumStream(() => {}, expected.plainBytes, expected.plainSha256 !== undefined);
   }
 
   async open(): Promise<Readable> {
@@ -103,7 +106,8 @@ class CheckedDownload {
     const { file, bytes, sha256 } = this.expected;
     signal.throwIfAborted();
     if (isStoreError(cause)) return cause;
-    if (cause instanceof StoreFileMissingError) return this.createDamageError("is missing");
+    if (cause instanceof StoreFileMissingError)
+      return this.createDamageError("is missing", MissingBackupFileError);
     if (cause instanceof WrongAgeKeyError) {
       // An altered header matches no identity either.
       const isAltered =
@@ -122,14 +126,15 @@ class CheckedDownload {
     const { bytes, sha256, plainBytes, plainSha256 } = this.expected;
     if (stored.bytes !== bytes)
       throw this.createDamageError(`has ${stored.bytes} bytes, but its manifest records ${bytes}`);
-    const isPlainIntact = plain.bytes === plainBytes && (plainSha256 ?? plain.sha256()) === plain.sha256();
+    const isPlainIntact =
+      plain.bytes === plainBytes && (plainSha256 === undefined || plainSha256 === plain.sha256());
     if (stored.sha256() !== sha256 || !isPlainIntact) throw this.createDamageError(CHECKSUM_MISMATCH);
   }
 
-  private createDamageError(problem: string): Error {
+  private createDamageError(problem: string, Kind = DamagedBackupError): Error {
     const { store, action } = this.request;
     const message = `${action}: ${this.expected.file} in ${store.location} ${problem}`;
-    return new DamagedBackupError(message, { next: this.next });
+    return new Kind(message, { next: this.next });
   }
 }
 

@@ -13,9 +13,9 @@ it.each([
   ["XGROUP CREATE a group 0", ["0:a"]],
   ["VADD a VALUES 1 1 element", ["0:a"]],
   ["PFCOUNT a", ["0:a"]],
-  ["COPY a db REPLACE", ["0:a", "0:db"]],
-  ["COPY a b REPLACE db 1", ["0:a", "0:b", "1:b"]],
-  ["COPY a b DB 1 DB 2", ["0:a", "0:b", "1:b", "2:b"]],
+  ["COPY a db REPLACE", ["0:db", "0:a"]],
+  ["COPY a b REPLACE db 1", ["1:b", "0:a"]],
+  ["COPY a b DB 1 DB 2", ["2:b", "0:a"]],
   ["MOVE a 3", ["0:a", "3:a"]],
 ])("allows replaying %s and reports the keys %j", (line, keys) => {
   expect(findKeysIfReplayable(table, parse(line))).toEqual(keys);

@@ -66,6 +66,6 @@ export function findAffectedKeys(table: RedisCommandTable, { db, argv }: Databas
 function listKeyIds(info: RedisCommandInfo, db: number, argv: readonly Buffer[]): string[] | null {
   const { written, read } = findWriteKeys(info, db, argv);
   const keys =
-    info.keySpecs === null ? argv.slice(1).map((name) => ({ db, name })) : [...(read ?? []), ...written];
+    info.keySpecs === null ? argv.slice(1).map((name) => ({ db, name })) : [...written, ...(read ?? [])];
   return keys.length === 0 ? null : keys.map(getKeyId);
 }

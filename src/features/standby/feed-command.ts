@@ -7,7 +7,7 @@ import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openContext, withRunningAddresses } from "../../terminal/open-context.ts";
 import { withArchiveLock } from "../../data/archive/write/archive-run.ts";
 import { readAgeIdentities } from "../../data/store/encoding/backup-encoding.ts";
-import type { SegmentSource } from "./feed-session.ts";
+import type { FeedSource } from "./feed-session.ts";
 import { Feeder } from "./feeder.ts";
 import { openSourceStore, SourceArchive } from "./source-archive.ts";
 
@@ -29,7 +29,7 @@ export async function runFeedCommand({ io, options, args: [id = ""] }: Invocatio
       const store = await openSourceStore(ctx);
       const archive = new SourceArchive(store, record.source, signal);
       // Each transfer reads the keys again, so that a corrected identity file takes effect.
-      const getSource = (dir: string): SegmentSource => ({
+      const getSource = (dir: string): FeedSource => ({
         store,
         dir,
         action: `following ${record.source}`,

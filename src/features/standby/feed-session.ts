@@ -1,33 +1,16 @@
-import { rm } from "node:fs/promises";
 import type { Socket } from "node:net";
-import { join } from "node:path";
-import { randomUUID } from "node:crypto";
 import { promisify } from "node:util";
 import { readPersists, type Persist } from "../../data/commands/dropped-persists.ts";
-import type { ArchiveChain, ChainSegment, ChainPosition } from "../../data/archive/format/archive-chain.ts";
-import {
-  fetchStoredFile,
-  readStoredFile,
-  type FetchStoredFileRequest,
-} from "../../data/store/checked-download.ts";
+import type { ArchiveChain, ChainPosition } from "../../data/archive/format/archive-chain.ts";
+import { readStoredFile } from "../../data/store/checked-download.ts";
 import { createInlineCommandSearch } from "../../data/scratch/inline-commands.ts";
-import { readFileChunks } from "../../base/file-chunks.ts";
-import { selectRemainingSegments, type IndexedChain } from "../../data/archive/read/plan-position.ts";
 import { FIRST_OFFSET, formatReplicationId } from "./replication-id.ts";
-import { screenSegment, type CommandRules } from "./screen-commands.ts";
-import { StandbyProblemError } from "./standby-problem.ts";
-
-/**
- * A quiet source has thousands of small segments, whose time is mostly the store's latency. Beyond the next segment, the
- * size bounds the memory of the downloads.
- */
-const PREFETCH = { segments: 16, bytes: 4 * 1024 * 1024 };
+import { type CommandRules, readScreenedCommands, screenCommands } from "./screen-commands.ts";
+import { ArchiveReader } from "../../data/archive/read/archive-reader.ts";
+import type { DownloadRequest } from "../../data/archive/read/download-segments.ts";
 
 /** Where a session gets its files. */
-export interface SegmentSource extends Omit<FetchStoredFileRequest, "signal"> {
-  /** A private directory for downloaded segments. */
-  dir: string;
-}
+export type FeedSource = Omit<DownloadRequest, "signal">;
 
 /** One replication connection, over which a node receives one chain. */
 export class FeedSession {
@@ -43,7 +26,7 @@ export class FeedSession {
 
   constructor(
     private readonly socket: Socket,
-    private readonly getSource: () => SegmentSource,
+    private readonly getSource: () => FeedSource,
     { chain, bytes }: ChainPosition,
   ) {
     [this.chainId, this.sentBytes, this.committedBytes] = [chain.id, bytes, bytes];
@@ -93,72 +76,33 @@ export class FeedSession {
   }
 
   /**
-   * Sends the segments that the node lacks, each after its checksum and its commands have been checked. After an error,
-   * the connection stays usable, and the next call continues at the same place.
+   * Sends the commands that the node lacks, each batch after it has been screened. After an error, the connection stays
+   * usable, and the next call continues at the same place.
    *
-   * @param beforeSegment throws to stop
+   * @param beforeBatch throws to stop
    */
-  async sendSegments(
-    index: IndexedChain,
+  async sendCommands(
+    reader: ArchiveReader,
+    chain: ArchiveChain,
     rules: CommandRules,
-    beforeSegment: () => Promise<void>,
+    beforeBatch: () => Promise<void>,
   ): Promise<void> {
-    const { segments, skippedBytes } = selectRemainingSegments(index.segments, this.sentBytes);
-    const source = this.getSource();
-    const done = new AbortController();
-    const signal = AbortSignal.any([this.closed.signal, done.signal]);
-    const downloads = new Map<ChainSegment, { path: string; finished: Promise<void> }>();
-    const download = (segment: ChainSegment): { path: string; finished: Promise<void> } =>
-      downloads.getOrInsertComputed(segment, () => {
-        const path = join(source.dir, randomUUID());
-        const expected = { ...segment, plainBytes: segment.end - segment.start };
-        const finished = fetchStoredFile({ ...source, signal }, expected, { path });
-        finished.catch(() => {}); // The error is thrown when the segment's turn comes.
-        return { path, finished };
-      });
-    try {
-      for (const [number, segment] of segments.entries()) {
-        await beforeSegment();
-        const { path, finished } = download(segment);
-        await finished;
-        let bytes = 0;
-        for (const next of segments.slice(number + 1, number + PREFETCH.segments)) {
-          if (bytes < PREFETCH.bytes) download(next);
-          bytes += next.end - next.start;
-        }
-        await this.sendFile({ path, name: segment.file }, number === 0 ? skippedBytes : 0, rules);
-        await rm(path);
-        downloads.delete(segment);
+    const request = { ...this.getSource(), signal: this.closed.signal };
+    for await (const batch of reader.read(request, { from: { chain, bytes: this.sentBytes } })) {
+      await beforeBatch();
+      const screened = await screenCommands(batch, this.isInTransaction, rules);
+      try {
+        for await (const chunk of readScreenedCommands(batch, screened)) await this.write(chunk);
+      } catch (error) {
+        this.close(); // The node may have a part of a command.
+        throw error;
       }
-    } finally {
-      done.abort();
-      for (const { path, finished } of downloads.values())
-        await finished.catch(() => {}).then(() => rm(path, { force: true }));
+      if (screened.committedEnd !== null) this.committedBytes = this.sentBytes + screened.committedEnd;
+      this.sentBytes += screened.end;
+      this.isInTransaction = screened.isInTransaction;
+      if (screened.hasPersist)
+        this.persists.push(...(await Array.fromAsync(readPersists(readScreenedCommands(batch, screened)))));
+      if (screened.problem !== null) throw screened.problem;
     }
-    if (index.damage !== null) throw new StandbyProblemError("damage", index.damage);
-  }
-
-  private async sendFile(
-    file: { path: string; name: string },
-    start: number,
-    rules: CommandRules,
-  ): Promise<void> {
-    const { end, committedEnd, isInTransaction, hasPersist, problem } = await screenSegment(
-      file,
-      { start, isInTransaction: this.isInTransaction },
-      rules,
-    );
-    try {
-      for await (const chunk of readFileChunks(file.path, start, end)) await this.write(chunk);
-    } catch (error) {
-      this.close(); // The node may have a part of a command.
-      throw error;
-    }
-    if (committedEnd !== null) this.committedBytes = this.sentBytes + committedEnd - start;
-    this.sentBytes += end - start;
-    this.isInTransaction = isInTransaction;
-    if (hasPersist)
-      this.persists.push(...(await Array.fromAsync(readPersists(readFileChunks(file.path, start, end)))));
-    if (problem !== null) throw problem;
   }
 }

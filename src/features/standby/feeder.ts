@@ -22,11 +22,10 @@ import {
   type ChainPosition,
 } from "../../data/archive/format/archive-chain.ts";
 import { toStandbyProblem } from "./classify-problem.ts";
-import { FeedSession, type SegmentSource } from "./feed-session.ts";
+import { FeedSession, type FeedSource } from "./feed-session.ts";
 import { assertCanLoadBase, assertFitsMemory, parseHeaderNumber, parseUsedMemory } from "./plan-capacity.ts";
 import { canReload, selectUpstream, type FeedingState, type StandbyNode } from "./plan-feeding.ts";
 import { locatePosition, toArchiveEnd } from "./plan-position.ts";
-import { convertPosition, getPositionTimes } from "../../data/archive/read/plan-position.ts";
 import { findNextChain } from "../../data/archive/read/plan-reading.ts";
 import { listenForReplica, type SyncRequest } from "./replica-listener.ts";
 import { screenBase } from "./screen-base.ts";
@@ -35,6 +34,7 @@ import type { SourceArchive } from "./source-archive.ts";
 import { compareCredentials } from "./source-credentials.ts";
 import { pointReplica, readCommandRules, readNodes, type NodeReading } from "./standby-nodes.ts";
 import { StandbyProblemError, type StandbyProblem } from "./standby-problem.ts";
+import { ArchiveReader } from "../../data/archive/read/archive-reader.ts";
 
 /** The intervals in ms at which the feeder checks the nodes, reads the latest manifest, lists the chains, and so on. */
 const INTERVAL_MS = { pass: 250, manifest: 750, listing: 5_000, credentials: 10_000, report: 2_000 };
@@ -50,6 +50,7 @@ type LocatedNode = NodeReading & StandbyNode & { place: ChainPosition | null };
 /** Feeds one node from the source's archive, and makes the other nodes replicate from it. See docs/decisions/standby.md. */
 export class Feeder {
   private readonly sleep: WakeableSleep;
+  private readonly reader: ArchiveReader;
   private readonly lastRunAt = {
     manifest: -Infinity,
     listing: -Infinity,
@@ -78,9 +79,10 @@ export class Feeder {
     private readonly ctx: Context,
     private readonly node: RedisNode,
     private readonly archive: SourceArchive,
-    private readonly source: () => SegmentSource,
+    private readonly source: () => FeedSource,
   ) {
     this.sleep = new WakeableSleep(ctx.clock);
+    this.reader = new ArchiveReader(archive.store);
   }
 
   /** Runs until `signal` aborts or the cluster no longer follows its source. The caller must hold the archive lock. */
@@ -127,7 +129,7 @@ export class Feeder {
     const nodes: LocatedNode[] = [];
     // One at a time, so that a chain's index is read once.
     for (const reading of await readNodes(ctx)) nodes.push(await this.locate(reading));
-    this.archive.keepIndexes(nodes.flatMap(({ place }) => place?.chain.id ?? []));
+    this.reader.keepIndexes(nodes.flatMap(({ place }) => place?.chain.id ?? []));
     this.fed = nodes.find(({ id }) => id === this.node.id) ?? null;
     return nodes;
   }
@@ -160,13 +162,12 @@ export class Feeder {
     const { id, replId, offset, isLoading, hasDiverged } = reading;
     if (isLoading || hasDiverged) return { ...reading, place: null, position: null };
     const place = locatePosition(this.archive.chains, reading);
-    const index = place && (await this.archive.index(place.chain).catch(() => null));
     const reported = this.progress?.positions[id];
     const last = reported?.replId === replId && reported.offset <= offset ? reported : null;
-    if (place === null || index === null) return { ...reading, place, position: last };
+    if (place === null) return { ...reading, place, position: last };
     const baseTime = this.baseTimes.get(place.chain.id) ?? last?.completeUntil;
-    const times = getPositionTimes(index, place.bytes, this.isAtEnd(place), baseTime);
-    return { ...reading, place, position: { replId, offset, ...times } };
+    const times = await this.reader.getTimes(place, this.isAtEnd(place), baseTime).catch(() => null);
+    return { ...reading, place, position: times === null ? last : { replId, offset, ...times } };
   }
 
   /** Returns true if no complete transaction follows a position in its chain. */
@@ -202,7 +203,7 @@ export class Feeder {
     const isParked = others.every(({ upstream }) => upstream === "parked");
     if (this.transfer === null && mayReload && isParked) this.reload(latest, fed);
     else if (this.transfer === null && !mayReload) await this.continueAt(next ?? fed.place, fed);
-    // The segments that were sent last may have filled the node.
+    // The commands that were sent last may have filled the node.
     if (fed.place !== null && !mayReload)
       assertFitsMemory(fed.usedBytes, fed.maxMemoryBytes, fed.place.chain);
     if (!needsReload || mayReload || others.length > 0) return null;
@@ -224,7 +225,7 @@ export class Feeder {
       return isStuck && (failure.isBase || failure.problem.kind !== "store") ? null : place;
     }
     const next = findNextChain(this.archive.chains, place.chain, latest);
-    return next && convertPosition(place, await this.archive.index(next));
+    return next && this.reader.convert(place, next);
   }
 
   private getState(mayReload: boolean, needsReload: boolean, hasWholeChain: boolean): FeedingState {
@@ -314,7 +315,7 @@ export class Feeder {
     this.startTransfer(open, false, async () => {
       this.rules ??= await readCommandRules(this.ctx, this.node);
       await open
-        .sendSegments(await this.archive.index(chain), this.rules, async () => {
+        .sendCommands(this.reader, chain, this.rules, async () => {
           assertFitsMemory(this.fed?.usedBytes ?? 0, this.fed?.maxMemoryBytes ?? 0, chain);
           if (open.persists.length >= MAX_UNCHECKED_BATCHES) await this.checkPersists(open);
         })

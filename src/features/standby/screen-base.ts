@@ -6,11 +6,11 @@ import { fetchStoredFile } from "../../data/store/checked-download.ts";
 import { assertNoUnsafeCommands } from "../../data/scratch/inline-commands.ts";
 import { DataLoadRejectedError } from "../../data/scratch/scratch-server.ts";
 import { SCRATCH_DATABASE_COUNT } from "../../data/scratch/load-settings.ts";
-import type { SegmentSource } from "./feed-session.ts";
+import type { FeedSource } from "./feed-session.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 
 /** Downloads a chain's base, and throws if it contains a command that does more than write data. */
-export async function screenBase(ctx: Context, source: SegmentSource, { base }: ArchiveChain): Promise<void> {
+export async function screenBase(ctx: Context, source: FeedSource, { base }: ArchiveChain): Promise<void> {
   const dir = await mkdtemp(join(source.dir, "base-"));
   const [rdb, { signal }] = [join(dir, "dump.rdb"), new AbortController()];
   try {

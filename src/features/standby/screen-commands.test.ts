@@ -1,29 +1,32 @@
-import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, it } from "vitest";
 import { createCommandTable } from "../../../test/support/fixtures/command-table.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
-import { screenSegment } from "./screen-commands.ts";
+import { readScreenedCommands, screenCommands } from "./screen-commands.ts";
 
 const encode = (command: string) => encodeRespCommand(command.split(" ")).toString();
 const SET = encode("SET a 1");
 const TIME = "#TS:1800000000\r\n";
 
-async function screen(text: string, start = 0) {
-  using dir = mkdtempDisposableSync(join(tmpdir(), "vedette-screen-"));
-  const path = join(dir.path, "segment");
-  writeFileSync(path, text);
-  const rules = { table: createCommandTable(), databases: 16 };
-  const result = await screenSegment({ path, name: "segment" }, { start, isInTransaction: false }, rules);
-  return { ...result, sent: readFileSync(path, "utf8").slice(start, result.end) };
+async function screen(text: string, chunkBytes = Infinity, isInTransaction = false) {
+  const content = Buffer.from(text);
+  async function* read() {
+    const buffer = Buffer.alloc(Math.min(chunkBytes, content.length));
+    for (let start = 0; start < content.length; start += buffer.length)
+      yield buffer.subarray(0, content.copy(buffer, 0, start));
+  }
+  const batch = { file: "segment", bytes: content.length, read };
+  const result = await screenCommands(batch, isInTransaction, { table: createCommandTable(), databases: 16 });
+  return { ...result, sent: (await Array.fromAsync(readScreenedCommands(batch, result), String)).join("") };
 }
 
-it("replaces timestamps with a command of the same length, but not one inside a value", async () => {
-  const value = encode(`SET a ${TIME}`);
-  const { sent, problem } = await screen(SET + TIME + value + TIME, SET.length);
-  expect([sent, problem]).toEqual([encode("DBSIZE") + value + encode("DBSIZE"), null]);
-});
+it.each([1, 7, 16, 17, Infinity])(
+  "replaces timestamps with a command of the same length, but not one inside a value, in chunks of %d",
+  async (chunkBytes) => {
+    const value = encode(`SET a ${TIME}`);
+    const { sent, problem } = await screen(TIME + value + TIME, chunkBytes);
+    expect([sent, problem]).toEqual([encode("DBSIZE") + value + encode("DBSIZE"), null]);
+  },
+);
 
 it("does not count an open transaction as complete", async () => {
   expect(await screen(SET + encode("MULTI") + SET)).toMatchObject({
@@ -31,6 +34,10 @@ it("does not count an open transaction as complete", async () => {
     isInTransaction: true,
     problem: null,
   });
+});
+
+it("keeps the transaction of the previous batch open", async () => {
+  expect(await screen(SET, Infinity, true)).toMatchObject({ committedEnd: null, isInTransaction: true });
 });
 
 it.each([
@@ -49,6 +56,6 @@ it("reads a command's name that a chunk ends in, although the next chunk overwri
   const value = "v".repeat(1024 * 1024);
   for (let shortfall = 25; shortfall < 45; shortfall += 1) {
     const text = encode(`SET a ${value.slice(shortfall + 10)}`) + encode(`SET b ${value}`);
-    expect(await screen(text)).toMatchObject({ end: text.length, problem: null });
+    expect(await screen(text, 512 * 1024)).toMatchObject({ end: text.length, problem: null });
   }
 });

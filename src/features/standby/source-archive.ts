@@ -1,14 +1,12 @@
 import { describeError, UsageError } from "../../base/errors.ts";
 import { advise, setting, vedette } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";
-import type { ArchiveChain, ChainSegment } from "../../data/archive/format/archive-chain.ts";
+import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";
 import {
   getAofChainOwnershipFields,
-  listChainFiles,
   mapChainFiles,
   readAofChainCatalog,
   readAofChainManifest,
-  readChainIndex,
 } from "../../data/archive/format/chain-store.ts";
 import { toReadOnlyStore } from "../../data/store/read-only-store.ts";
 import { NewerManifestError } from "../../data/catalog/backup-manifest.ts";
@@ -20,7 +18,6 @@ import {
 } from "../../data/catalog/backup-ownership.ts";
 import { isStoreError, type BackupStore } from "../../data/store/backup-store.ts";
 import { openBackupStore } from "../../data/store/open-store.ts";
-import { findSegmentAfterGap, type IndexedChain } from "../../data/archive/read/plan-position.ts";
 import { selectLatestChain } from "../../data/archive/read/plan-reading.ts";
 import { StandbyProblemError } from "./standby-problem.ts";
 
@@ -64,7 +61,6 @@ export function selectSourceName(
 /** The source's chains, kept up to date with few requests. */
 export class SourceArchive {
   private readonly manifests = new Map<string, ArchiveChain>();
-  private readonly segments = new Map<string, readonly ChainSegment[]>();
 
   /** @param source a result of `formatOriginName` */
   constructor(
@@ -115,27 +111,5 @@ export class SourceArchive {
     const ids = new Set((await this.store.listStems("chain-")).filter((id) => id.includes(suffix)));
     for (const id of this.manifests.keys()) if (!ids.has(id)) this.manifests.delete(id);
     return [...ids];
-  }
-
-  /** Returns a chain's segments. It reads the index pages only if they have segments that no earlier manifest has listed. */
-  async index(chain: ArchiveChain): Promise<IndexedChain> {
-    const pagedCount = chain.paged?.count ?? 0;
-    const paged = this.segments.get(chain.id)?.slice(0, pagedCount) ?? [];
-    const joined = [...paged, ...chain.segments];
-    const { segments, lostPage } =
-      paged.length === pagedCount && findSegmentAfterGap(joined) === undefined
-        ? { segments: joined, lostPage: null }
-        : await readChainIndex(this.store, chain, await listChainFiles(this.store, chain.id));
-    const afterGap = findSegmentAfterGap(segments);
-    const intact = afterGap === undefined ? segments : segments.slice(0, segments.indexOf(afterGap));
-    this.segments.set(chain.id, intact);
-    const gap = afterGap === undefined ? null : `the archive has a gap before ${afterGap.file}`;
-    const damage = lostPage === null ? gap : `${lostPage.file} is missing or was changed`;
-    return { chain, segments: intact, damage };
-  }
-
-  /** Frees the segments of all other chains. */
-  keepIndexes(ids: readonly string[]): void {
-    for (const id of this.segments.keys()) if (!ids.includes(id)) this.segments.delete(id);
   }
 }

@@ -13,25 +13,23 @@ import {
   listRecoveryWindows,
   hasWholeSecond,
   type ArchiveChain,
+  type ChainPosition,
 } from "../../data/archive/format/archive-chain.ts";
 import { readAofChainManifest } from "../../data/archive/format/chain-store.ts";
-import { listChainSegments, readSegments } from "../../data/archive/read/read-segments.ts";
 import type { BackupRepository } from "../../data/catalog/backup-catalog.ts";
 import type { FetchStoredFileRequest } from "../../data/store/checked-download.ts";
 import { readOwnChains } from "../../data/archive/read/own-chains.ts";
-import {
-  findReplayPath,
-  followChains,
-  selectSegmentsAfter,
-  type AofPosition,
-} from "../../data/archive/read/plan-reading.ts";
+import { findReplayPath, followChains } from "../../data/archive/read/plan-reading.ts";
 import { formatKeyRestore, type WriteFilter } from "./write-filter.ts";
+import { ArchiveReader, type ReadRequest } from "../../data/archive/read/archive-reader.ts";
 
 export interface ArchiveRequest extends BackupRepository, FetchStoredFileRequest {
   ctx: Context;
   filter: WriteFilter;
   /** A dry run archives nothing, so it ends with the writes that the archive already has. */
   isDryRun: boolean;
+  /** A private directory for the downloads and the temporary server. */
+  dir: string;
 }
 
 /** How long to wait until the archive has the whole last second of the period, in ms. A dry run waits for the supervisor. */
@@ -41,7 +39,8 @@ const ARCHIVE_OPTIONS = { keepsNode: true };
 
 /** Reads the archive's commands without a gap, from the base file before a period up to the present. */
 export class ArchiveFollower {
-  private position: AofPosition | null = null;
+  private readonly reader: ArchiveReader;
+  private position: ChainPosition;
 
   private constructor(
     private readonly request: ArchiveRequest,
@@ -51,7 +50,10 @@ export class ArchiveFollower {
     private path: ArchiveChain[],
     /** What the operator can do instead of the undo. */
     readonly alternative: Advice,
-  ) {}
+  ) {
+    this.reader = new ArchiveReader(request.store);
+    this.position = { chain: firstChain, bytes: 0 };
+  }
 
   /**
    * Archives the latest writes, and selects the chains.
@@ -89,7 +91,7 @@ export class ArchiveFollower {
   async refresh(): Promise<void> {
     const { ctx, store, signal } = this.request;
     const { chain: activeId } = await archiveAof(ctx, store, signal, ARCHIVE_OPTIONS);
-    const lastId = this.path.at(-1)?.id;
+    const lastId = this.position.chain.id;
     const chains =
       lastId === activeId ? [await readAofChainManifest(store, activeId)] : await readOwnChains(this.request);
     const readable = chains.filter((chain) => chain !== null);
@@ -102,21 +104,23 @@ export class ArchiveFollower {
 
   /** Yields the bytes of the commands that have not been read yet. */
   async *readNewCommands(): AsyncGenerator<Buffer> {
-    const { store, action } = this.request;
-    for (const chain of this.path) {
-      // The manifest has the newest segments, so a short catch-up needs no index page.
-      const isRecent = chain.segments.some(
-        ({ aof, end }) => aof === this.position?.aof && end === this.position.end,
-      );
-      const all = isRecent ? chain.segments : await listChainSegments(store, chain, action);
-      const unread = selectSegmentsAfter(all, this.position);
-      let { skippedBytes } = unread;
-      for await (const chunk of readSegments({ ...this.request, next: this.alternative }, unread.segments)) {
-        if (skippedBytes < chunk.length) yield chunk.subarray(skippedBytes);
-        skippedBytes = Math.max(0, skippedBytes - chunk.length);
-      }
-      this.position = unread.segments.at(-1) ?? this.position;
+    const [chain = this.position.chain, ...through] = this.path;
+    for await (const batch of this.reader.read(this.readRequest, {
+      from: { ...this.position, chain },
+      through,
+    })) {
+      yield* batch.read();
+      this.position = batch.end;
     }
+  }
+
+  /** Downloads the base file that precedes the commands into an existing file. */
+  fetchBase(path: string): Promise<void> {
+    return this.reader.fetchBase(this.readRequest, this.firstChain, path);
+  }
+
+  private get readRequest(): ReadRequest {
+    return { ...this.request, adviseOnDamage: () => this.alternative };
   }
 }
 

@@ -11,7 +11,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { formatArchiveTime } from "../../data/archive/format/archive-chain.ts";
 import { createAofDirectory } from "../../data/scratch/aof-directory.ts";
 import { assertLocalFreeSpace } from "../../data/store/free-space.ts";
-import { DamagedBackupError, fetchStoredFile } from "../../data/store/checked-download.ts";
+import { DamagedBackupError } from "../../data/store/checked-download.ts";
 import { getDatabaseCount } from "../../data/scratch/load-settings.ts";
 import { DataLoadRejectedError, withScratchServer } from "../../data/scratch/scratch-server.ts";
 import { SCRATCH_COMMAND_NAMES } from "../../data/scratch/hidden-commands.ts";
@@ -27,8 +27,6 @@ import type { Acceptance } from "./skip-reasons.ts";
 
 export interface ReplayRequest extends ArchiveRequest {
   table: RedisCommandTable;
-  /** A private directory for the temporary server. */
-  dir: string;
   accepted: readonly Acceptance[];
   /** The database that gets the values from before the selected writes, or null to repair the keys in place. */
   intoDb: number | null;
@@ -194,11 +192,7 @@ export async function withReplay<T>(
       `${action}: --into-db copies the keys of one moment, but ${replay.planner.flushes.length} flushes match`,
       "name the second of one flush as the period, and use another database for each",
     );
-  await fetchStoredFile(request, follower.firstChain.base, {
-    path: aof.base,
-    start: 0,
-    next: follower.alternative,
-  });
+  await follower.fetchBase(aof.base);
   // The server would run any commands after the base file's data.
   await checkRdbIntegrity(request, aof.base);
   request.onPhase("loading");

@@ -1,7 +1,6 @@
 import { createRefusalError, UsageError } from "../../base/errors.ts";
 import { advise, setting, vedette } from "../../base/remedy.ts";
 import { fetchCommandTable } from "../../engine/node-command-table.ts";
-import type { RedisCommandTable } from "../../redis/command-table.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, createStopAbortSignal, printJson } from "../../terminal/io.ts";
 import {
@@ -13,26 +12,18 @@ import {
   type ArchiveChain,
   type RecoveryWindow,
 } from "../../data/archive/format/archive-chain.ts";
-import { listChainSegments, readSegments } from "../../data/archive/read/read-segments.ts";
 import { readAgeIdentities } from "../../data/store/encoding/backup-encoding.ts";
 import { openLowPriorityBackupContext } from "../../terminal/recovery/open-backups.ts";
-import { DamagedBackupError, type FetchStoredFileRequest } from "../../data/store/checked-download.ts";
-import { createWriteScanner, getWriteKeys, type ArchivedWrite } from "./archived-writes.ts";
+import type { ArchivedWrite } from "./archived-writes.ts";
 import type { KeyRef } from "../../data/commands/command-keys.ts";
 import { readOwnChains } from "../../data/archive/read/own-chains.ts";
 import { dividePeriod, type ChainPeriod } from "../../data/archive/read/plan-reading.ts";
-import { selectPeriodSegments } from "../../data/archive/read/plan-position.ts";
 import { formatWrite, renderWriteCounts } from "./render-writes.ts";
 import { WriteCounter } from "./write-counter.ts";
-import {
-  assertKnownCommands,
-  matchesDatabase,
-  matchesKey,
-  matchesTimeAndCommand,
-  parseWriteFilter,
-  type WriteFilter,
-} from "./write-filter.ts";
+import { assertKnownCommands, parseWriteFilter } from "./write-filter.ts";
 import { formatWriteJson, toWriteCountsJson } from "./writes-json.ts";
+import { withUnlockedTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
+import { type OnWrite, scanWrites } from "./scan-writes.ts";
 
 const ACTION = "reading the archive's writes";
 const DEFAULT_PERIOD = ["10m", "0s"] as const;
@@ -63,13 +54,19 @@ export async function runBackupWritesCommand({ io, options }: Invocation): Promi
     io.log(`the archive ends at ${formatArchiveTime(filter.until)}`);
   // A list ends when its reader, such as `head`, has closed the pipe.
   const signal = isListing ? createStopAbortSignal() : createInterruptAbortSignal(io, ACTION);
-  const chunks = scanWrites.bind(null, { store, identities, action: ACTION, signal }, parts, table, filter);
+  const scan = (onWrite: OnWrite, afterChunk: () => void): Promise<void> =>
+    withUnlockedTempDir(ctx.topology, async (dir) => {
+      const request = { store, identities, action: ACTION, signal, dir };
+      for await (const _ of scanWrites(request, parts, table, filter, onWrite)) afterChunk();
+    });
   if (isListing) {
     const format = isJson ? formatWriteJson : formatWrite;
     const lines: string[] = [];
     try {
-      for await (const _ of chunks((write, keys) => lines.push(format(write, keys, withValues))))
-        if (lines.length > 0) io.out(lines.splice(0).join("\n"));
+      await scan(
+        (write, keys) => lines.push(format(write, keys, withValues)),
+        () => lines.length > 0 && io.out(lines.splice(0).join("\n")),
+      );
     } catch (error) {
       if (!signal.aborted) throw error;
     }
@@ -80,7 +77,7 @@ export async function runBackupWritesCommand({ io, options }: Invocation): Promi
     if (keys.length === 0) counter.add(write, null);
     for (const key of keys) counter.add(write, key);
   };
-  for await (const _ of chunks(count)) signal.throwIfAborted();
+  await scan(count, () => signal.throwIfAborted());
   const counts = toWriteCountsJson(ctx.topology.name, filter, gaps, counter);
   if (isJson) printJson(io, counts);
   else io.out(renderWriteCounts(counts, io.colors));
@@ -104,40 +101,4 @@ function requireArchivedPeriod(
     `${ACTION}: the archive does not cover that period`,
     advise`run ${vedette`backup archive`} to archive the latest writes, or choose a time from ${listRecoveryWindows(chains).map(formatWindow).join(", or from ")}`,
   );
-}
-
-/** Passes each selected write, with its matching keys, to `onWrite`. Yields after each chunk of the archive. */
-async function* scanWrites(
-  request: FetchStoredFileRequest,
-  parts: readonly ChainPeriod[],
-  table: RedisCommandTable,
-  filter: WriteFilter,
-  onWrite: (write: ArchivedWrite, keys: readonly KeyRef[]) => void,
-): AsyncGenerator<void> {
-  for (const { chain, ...period } of parts) {
-    const partFilter = { ...filter, periods: [period] };
-    const { segments, db } = selectPeriodSegments(
-      await listChainSegments(request.store, chain, ACTION),
-      period,
-    );
-    const scanner = createWriteScanner(table, (writes) => {
-      for (const write of writes) {
-        if (!matchesTimeAndCommand(partFilter, write)) continue;
-        const { written } = getWriteKeys(write);
-        const keys = written.filter((key) => matchesKey(filter, key));
-        // A command without keys, such as a flush, may change any key.
-        const isKeyless =
-          written.length === 0 &&
-          (/^(?:flushall|swapdb)$/.test(write.name) || matchesDatabase(filter, write.db));
-        if (keys.length > 0 || isKeyless) onWrite(write, keys);
-      }
-    });
-    scanner.db = db;
-    for await (const chunk of readSegments(request, segments)) {
-      scanner.push(chunk);
-      if (scanner.parseError !== null)
-        throw new DamagedBackupError(`${ACTION}: ${chain.id} is damaged: ${scanner.parseError}`);
-      yield;
-    }
-  }
 }

@@ -60,13 +60,13 @@ it("stops at its last complete transaction before a damaged segment, a missing o
   const status = await runVedetteAsync(standby.dir, "status");
   expect([status.code, status.out]).toEqual([1, expect.stringContaining("STANDBY_STOPPED")]);
   const refused = await runVedetteAsync(standby.dir, "promote", "--yes");
-  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("does not match the checksum")]);
+  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("does not match its checksum")]);
 
   renameSync(damaged.path, `${damaged.path}.away`);
   await waitForProgress(
     standby,
     "the gap",
-    ({ problem }) => problem?.message.endsWith("is missing") === true,
+    ({ problem }) => problem?.message.includes("is missing, so its chain cannot restore") === true,
   );
   writeFileSync(damaged.path, damaged.bytes);
   await waitUntilCaughtUp(standby, Date.now());

@@ -14,6 +14,7 @@ import { NO_SECRETS } from "../../../src/runtimes/interface/credentials.ts";
 import { buildDefaultCluster } from "../fixtures/cluster-builder.ts";
 import { createFakeRuntime } from "../fakes/fake-runtime.ts";
 import { createMemoryStore } from "../fakes/memory-store.ts";
+import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 
 const AOF_NAME = "appendonly.aof.1.incr.aof";
 const signal = new AbortController().signal;
@@ -29,6 +30,8 @@ export class ArchiveFixture {
   readonly cluster = buildDefaultCluster();
   readonly ctx;
   chain: ArchiveChain;
+  /** The size of each later write's value. */
+  valueBytes = 0;
   private aof = "";
   private readonly lengths = new Map<number, number>();
 
@@ -85,7 +88,7 @@ export class ArchiveFixture {
   async extend(count: number, localHost: string | null = null): Promise<void> {
     for (let run = 0; run < count; run++) {
       for (const second of [0, 1].map((each) => this.chain.until / 1000 + each)) {
-        this.aof += `#TS:${second}\r\n*2\r\n$4\r\nINCR\r\n$10\r\n${second}\r\n`;
+        this.aof += `#TS:${second}\r\n${String(encodeRespCommand(["SET", String(second), "v".repeat(this.valueBytes)]))}`;
         this.lengths.set(second, this.aof.length);
       }
       this.chain = { ...(await this.archiveOn(localHost)), until: this.chain.until + 2_000 };

@@ -66,7 +66,7 @@ async function findDamage(
     if (previous === undefined || previous.bytes > MAX_SUSPECT_BYTES) break;
     if ((altered[first - 1] = await compareChecksum(store, previous, signal)) === null) break;
   }
-  const problem = altered.find((each) => each !== null) ?? unlisted ?? index.lostPage;
+  const problem = altered.find((each) => each !== null) ?? unlisted ?? index.problem;
   return problem === null ? undefined : toChainDamage(chain, index, problem);
 }
 

@@ -10,8 +10,9 @@ import {
   type ArchiveChain,
   type ChainDamage,
   type ChainSegment,
+  getSegmentNumber,
 } from "../format/archive-chain.ts";
-import type { ChainIndex } from "../format/chain-index.ts";
+import { type ChainIndex, selectContinuousSegments } from "../format/chain-index.ts";
 
 /** The files of one chain in a store, by name. */
 export type ChainListing = ReadonlyMap<string, BackupStoreFile>;
@@ -28,11 +29,12 @@ const MODIFICATION_TOLERANCE_MS = 1_000;
 const MAX_REWRITTEN_FILES = 3;
 
 /**
- * Returns true if a listing has the chain's files with their sizes. It compares the paged segments by their number and total
+ * Returns true if a listing has the chain's files with their sizes, and the manifest has no gap. It compares the paged segments by their number and total
  * size, so that an intact chain needs no page.
  */
 export function matchesListing({ id, base, paged, segments }: ArchiveChain, listing: ChainListing): boolean {
   if (findFirstSizeProblem([base, ...segments], listing) !== null) return false;
+  if (selectContinuousSegments(id, segments, paged?.count).problem !== null) return false;
   if (paged === undefined) return true;
   const files = [...listing.values()];
   const getNumber = ({ name }: BackupStoreFile): number => getSegmentNumber(id, name);
@@ -45,10 +47,6 @@ export function matchesListing({ id, base, paged, segments }: ArchiveChain, list
     hasTotals(pagedFiles, paged.count, paged.bytes) &&
     hasTotals(pages, paged.pageCount, paged.pageBytes)
   );
-}
-
-function getSegmentNumber(id: string, name: string): number {
-  return Number.parseInt(name.slice(id.length + 1), 10);
 }
 
 /** Returns true if a manifest is older than the segments in a listing that preceded it. A killed run leaves at most two unlisted segments. */
@@ -101,7 +99,7 @@ export function toChainDamage(
   { file, problem }: FileProblem,
 ): ChainDamage {
   if (file === chain.base.file) return { file, problem, from: chain.from };
-  const index = segments.findIndex((each) => each.file === file);
+  const index = problem === "order" ? -1 : segments.findIndex((each) => each.file === file);
   const { startsWithTime = false, firstTime = null } = segments[index] ?? {};
   // Otherwise, the file may start with the rest of the previous segment's last second.
   const time =
@@ -115,6 +113,7 @@ const PROBLEMS: Record<ChainDamage["problem"], string> = {
   missing: "is missing",
   size: "does not have the size that was stored",
   checksum: "does not match its checksum",
+  order: "does not continue the segment that is listed before it",
 };
 
 /** Returns the last second that a chain restores in spite of its damage (Unix ms), or null if there is none. */

@@ -41,10 +41,10 @@ const PagedSegments = z.object({
   pageBytes: countSchema,
 });
 
-/** The first file of a chain that the store does not have as it was written. */
+/** The first file of a chain that the store does not have as it was written, or that is listed out of `order`. */
 const ChainDamage = z.object({
   file: z.string().regex(/^[\w.-]+$/),
-  problem: z.enum(["missing", "size", "checksum"]),
+  problem: z.enum(["missing", "size", "checksum", "order"]),
   /** The chain has all writes before this time (Unix ms). */
   from: timestampSchema,
 });
@@ -131,6 +131,11 @@ export function isSegmentFile(id: string, file: string): boolean {
   return isChainFile(id, /^\d+(?:-[a-z0-9-]+)?\.aof(?:\.gz)?(?:\.age)?$/, file);
 }
 
+/** Returns the place of a segment in the chain `id`, which counts from 1. */
+export function getSegmentNumber(id: string, file: string): number {
+  return Number.parseInt(file.slice(id.length + 1), 10);
+}
+
 /** Returns true if `file` has the name of one of the chain's index pages. */
 export function isIndexPageFile(id: string, file: string): boolean {
   return isChainFile(id, /^index-[0-9a-f]{32}$/, file);
@@ -181,8 +186,11 @@ export function selectNextIncrementalAofFiles(
   return next;
 }
 
+/** A manifest or an index. */
+type SegmentList = Pick<ArchiveChain, "paged"> & { segments: readonly ChainSegment[] };
+
 /** Returns the number of a chain's segments, including the paged ones. */
-export function countSegments({ paged, segments }: Pick<ArchiveChain, "paged" | "segments">): number {
+export function countSegments({ paged, segments }: SegmentList): number {
   return (paged?.count ?? 0) + segments.length;
 }
 
@@ -192,15 +200,12 @@ export function getAofChainBytes({ base, paged, segments }: ArchiveChain): numbe
 }
 
 /** Returns the size of a chain's commands before compression, in bytes. */
-export function getCommandBytes({ paged, segments }: Pick<ArchiveChain, "paged" | "segments">): number {
+export function getCommandBytes({ paged, segments }: SegmentList): number {
   return segments.reduce((sum, { start, end }) => sum + end - start, paged?.plainBytes ?? 0);
 }
 
 /** Returns the last timestamp in a chain's segments (Unix time in ms), or 0 if there is none. */
-export function getLastArchivedCommandTime({
-  paged,
-  segments,
-}: Pick<ArchiveChain, "paged" | "segments">): number {
+export function getLastArchivedCommandTime({ paged, segments }: SegmentList): number {
   return (segments.findLast(({ lastTime }) => lastTime !== null)?.lastTime ?? paged?.lastTime ?? 0) * 1000;
 }
 
@@ -392,7 +397,7 @@ export function formatWindow({ from, until }: RecoveryWindow): string {
   return `${formatArchiveTime(from)} to ${formatArchiveTime(until)}`;
 }
 
-/** A node has a chain's base, and `bytes` of its commands. */
+/** A place in the archive: after a chain's base, and `bytes` of its commands. */
 export interface ChainPosition {
   chain: ArchiveChain;
   bytes: number;

@@ -10,7 +10,10 @@ import {
   isSegmentFile,
   mayHaveDelayedWrites,
   type ArchiveChain,
+  type ChainDamage,
+  getSegmentNumber,
 } from "./archive-chain.ts";
+import { parseIncrementNumber } from "../../../redis/aof-manifest.ts";
 
 // Each run rewrites a chain's manifest, so the manifest lists only the newest segments. The others are in index pages, which
 // never change. A page's name is a digest of its text, so that runs on two hosts cannot replace each other's pages.
@@ -28,10 +31,35 @@ const IndexPage = z.object({
 });
 export type IndexPage = z.infer<typeof IndexPage>;
 
-/** The segments of a chain, earliest first. If a page cannot be read, they end before it. */
+/** The segments of a chain, earliest first. They end before a page that cannot be read, or a segment that is out of order. */
 export interface ChainIndex {
-  segments: ChainSegment[];
-  lostPage: { file: string; problem: "missing" | "checksum" } | null;
+  segments: readonly ChainSegment[];
+  /** Why they end early, or null. */
+  problem: Omit<ChainDamage, "from"> | null;
+}
+
+/**
+ * Returns the segments up to the first one that does not continue its predecessor. Only its number shows that the last
+ * segment of an AOF file is missing.
+ *
+ * @param skipped how many of the chain's segments precede them
+ */
+export function selectContinuousSegments(
+  id: string,
+  segments: readonly ChainSegment[],
+  skipped = 0,
+): ChainIndex {
+  const index = segments.findIndex(({ file, aof, start, end }, index) => {
+    const previous = segments[index - 1];
+    if (end <= start || getSegmentNumber(id, file) !== skipped + index + 1) return true;
+    if (previous === undefined) return skipped === 0 && start !== 0;
+    if (previous.aof === aof) return start !== previous.end;
+    return start !== 0 || parseIncrementNumber(aof) <= parseIncrementNumber(previous.aof);
+  });
+  const file = segments[index]?.file;
+  return file === undefined
+    ? { segments, problem: null }
+    : { segments: segments.slice(0, index), problem: { file, problem: "order" } };
 }
 
 /**
@@ -76,7 +104,7 @@ export function parseIndexPage(id: string, file: string, text: string): IndexPag
  * @param pages the chain's pages in the store by name, with null for an altered one
  */
 export function joinIndexPages(
-  { paged, segments }: ArchiveChain,
+  { id, paged, segments }: ArchiveChain,
   pages: ReadonlyMap<string, IndexPage | null>,
 ): ChainIndex {
   const linked: IndexPage[] = [];
@@ -87,14 +115,18 @@ export function joinIndexPages(
     name = page.previous;
   }
   if (name === null)
-    return {
-      segments: [...linked.toReversed().flatMap((page) => page.segments), ...segments],
-      lostPage: null,
-    };
+    return selectContinuousSegments(id, [
+      ...linked.toReversed().flatMap((page) => page.segments),
+      ...segments,
+    ]);
   // Follow the links from the first page instead. If two hosts have written a page, both have the node's commands.
   const successors = new Map([...pages].map(([file, page]) => [page?.previous, file]));
   const earlier: ChainSegment[] = [];
   for (let file = successors.get(null); file !== undefined; file = successors.get(file))
     earlier.push(...(pages.get(file)?.segments ?? []));
-  return { segments: earlier, lostPage: { file: name, problem: pages.has(name) ? "checksum" : "missing" } };
+  const index = selectContinuousSegments(id, earlier);
+  return {
+    ...index,
+    problem: index.problem ?? { file: name, problem: pages.has(name) ? "checksum" : "missing" },
+  };
 }

@@ -5,18 +5,16 @@ import {
   type ChainPosition,
   selectSegmentsUpTo,
   type RecoveryWindow,
+  getLastArchivedFile,
 } from "../format/archive-chain.ts";
-import { selectSegmentsAfter, getChainEnd } from "./plan-reading.ts";
+import { getChainEnd } from "./plan-reading.ts";
+import type { ChainIndex } from "../format/chain-index.ts";
+import { parseIncrementNumber } from "../../../redis/aof-manifest.ts";
 
-/** A chain with its segments. If the index is damaged, they end early, and `damage` says why. */
-export interface IndexedChain {
+/** A chain with all of its segments. */
+export interface IndexedChain extends ChainIndex {
   chain: ArchiveChain;
-  segments: readonly ChainSegment[];
-  damage: string | null;
 }
-
-const sumBytes = (segments: readonly ChainSegment[]): number =>
-  segments.reduce((sum, { start, end }) => sum + end - start, 0);
 
 /** Returns the segments that have commands after `bytes`, and how many bytes of the first one precede them. */
 export function selectRemainingSegments(
@@ -29,14 +27,6 @@ export function selectRemainingSegments(
     skippedBytes -= end - start;
   }
   return { segments: [], skippedBytes: 0 };
-}
-
-/** Returns the first segment that does not continue the one before it, or undefined if there is no gap. */
-export function findSegmentAfterGap(segments: readonly ChainSegment[]): ChainSegment | undefined {
-  return segments.find(({ aof, start }, index) => {
-    const previous = segments[index - 1];
-    return start !== (previous?.aof === aof ? previous.end : 0);
-  });
 }
 
 /**
@@ -67,32 +57,35 @@ export function getPositionTimes(
   return { completeUntil: Math.min(time, ...delays.map(({ from }) => from)), lastWriteAt };
 }
 
-/** Converts a position at the end of a chain to one in the next chain. Returns null if that does not contain it. */
+/**
+ * Converts a position at the end of a chain to one in the chain that continues it. Both have the same AOF files, so they may
+ * overlap. Returns null if the next chain ends before the position.
+ */
 export function convertPosition({ chain, bytes }: ChainPosition, next: IndexedChain): ChainPosition | null {
-  const last = chain.segments.at(-1);
-  const end = (last?.end ?? 0) - (getCommandBytes(chain) - bytes);
-  const aof = last?.aof ?? chain.first;
-  if (aof === null || end < 0 || next.damage !== null) return null;
-  const { segments, skippedBytes } = selectSegmentsAfter(next.segments, { aof, end });
-  const before = next.segments.findLast((segment) => segment.aof === aof);
-  if (skippedBytes < 0 || (before !== undefined && before.end < end)) return null;
-  return { chain: next.chain, bytes: sumBytes(next.segments) - sumBytes(segments) + skippedBytes };
+  const file = parseIncrementNumber(getLastArchivedFile(chain) ?? "");
+  const offset = (chain.segments.at(-1)?.end ?? 0) - (getCommandBytes(chain) - bytes);
+  const nextFile = parseIncrementNumber(next.segments.at(-1)?.aof ?? next.chain.first ?? "");
+  const isBehind = nextFile < file || (nextFile === file && (next.segments.at(-1)?.end ?? 0) < offset);
+  const shared = next.segments.filter(({ aof }) => parseIncrementNumber(aof) === file);
+  if (offset < 0 || isBehind || (shared.at(-1)?.end ?? offset) < offset) return null;
+  const segments = next.segments.filter(({ aof }) => parseIncrementNumber(aof) < file);
+  return { chain: next.chain, bytes: getCommandBytes({ segments }) + (shared.length > 0 ? offset : 0) };
 }
 
 /**
- * Returns the segments with the writes of a period, and the database that is selected at their start. An AOF selects a
- * database only when it changes, so without a recorded one, they start at the beginning of that AOF file.
+ * Returns a position before the writes of a period, and the database that is selected there. An AOF selects a database only
+ * when it changes, so without a recorded one, the position is the beginning of that AOF file.
  */
-export function selectPeriodSegments(
-  all: readonly ChainSegment[],
+export function findPeriodStart(
+  { chain, segments: all }: IndexedChain,
   { from, until }: RecoveryWindow,
-): { segments: readonly ChainSegment[]; db: number | null } {
+): ChainPosition & { db: number | null } {
   const segments = selectSegmentsUpTo(all, until);
   const first = segments.findIndex(({ lastTime }) => lastTime !== null && lastTime * 1000 >= from);
-  if (first === -1) return { segments: [], db: null };
   const start = segments.findLastIndex(
     (segment, index) =>
       index <= first && (index === 0 || segment.start === 0 || segments[index - 1]?.db !== undefined),
   );
-  return { segments: segments.slice(start), db: segments[start - 1]?.db ?? null };
+  const earlier = first === -1 ? segments : segments.slice(0, start);
+  return { chain, bytes: getCommandBytes({ segments: earlier }), db: earlier.at(-1)?.db ?? null };
 }

@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { ArchiveChain, ChainSegment } from "../format/archive-chain.ts";
-import { dividePeriod, findReplayPath, selectSegmentsAfter } from "./plan-reading.ts";
-import { selectPeriodSegments } from "./plan-position.ts";
+import { dividePeriod, findReplayPath } from "./plan-reading.ts";
 
 const getFile = (number: number) => `appendonly.aof.${number}.incr.aof`;
 
@@ -47,22 +46,6 @@ describe("dividing a period among chains", () => {
   });
 });
 
-describe("selecting the segments of a period", () => {
-  const period = { from: 25_000, until: 27_000 };
-  const createSegments = (fields: Partial<ChainSegment>) =>
-    [0, 10, 20, 30].map((start) => createSegment(1, start, start + 10, fields));
-
-  it("starts at the period if the previous segment names its database", () => {
-    const all = createSegments({ db: 3 });
-    expect(selectPeriodSegments(all, period)).toEqual({ segments: [all[2]], db: 3 });
-  });
-
-  it("starts at the beginning of the AOF file in an archive of 0.1.0", () => {
-    const all = createSegments({});
-    expect(selectPeriodSegments(all, period)).toEqual({ segments: all.slice(0, 3), db: null });
-  });
-});
-
 describe("finding the chains of an exact replay", () => {
   const find = (
     oldFields: Partial<ArchiveChain>,
@@ -93,18 +76,5 @@ describe("finding the chains of an exact replay", () => {
       null,
       null,
     ]);
-  });
-
-  it("reads no command twice where chains overlap", () => {
-    const all = [
-      createSegment(9, 0, 50),
-      createSegment(10, 0, 30),
-      createSegment(10, 30, 60),
-      createSegment(11, 0, 5),
-    ];
-    expect(selectSegmentsAfter(all, { aof: getFile(10), end: 42 })).toEqual({
-      segments: all.slice(2),
-      skippedBytes: 12,
-    });
   });
 });

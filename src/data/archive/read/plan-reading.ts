@@ -1,9 +1,8 @@
-// Which chains and segments to read: for a period's writes, and for an exact replay up to the present.
+// Which chains to read: for a period's writes, and for an exact replay up to the present.
 import {
   getLastArchivedFile,
   hasWholeSecond,
   type ArchiveChain,
-  type ChainSegment,
   type RecoveryWindow,
   listChainRanges,
   withoutDamage,
@@ -83,24 +82,6 @@ function continuesChain(previous: ArchiveChain, next: ArchiveChain): boolean {
     lastFile !== null &&
     parseIncrementNumber(next.first) <= parseIncrementNumber(lastFile);
   return overlaps || previous.successor === next.id;
-}
-
-/** The end of the commands that have been read: an AOF file of the node, and an offset in it. */
-export type AofPosition = Pick<ChainSegment, "aof" | "end">;
-
-/** Returns the segments that have commands after a position, and how many bytes of the first one precede it. */
-export function selectSegmentsAfter(
-  all: readonly ChainSegment[],
-  position: AofPosition | null,
-): { segments: readonly ChainSegment[]; skippedBytes: number } {
-  if (position === null) return { segments: all, skippedBytes: 0 };
-  const segments = all.filter(({ aof, end }) =>
-    aof === position.aof
-      ? end > position.end
-      : parseIncrementNumber(aof) > parseIncrementNumber(position.aof),
-  );
-  const [first] = segments;
-  return { segments, skippedBytes: first?.aof === position.aof ? position.end - first.start : 0 };
 }
 
 /** Returns the time before which a chain has all writes (Unix ms), or null while it is being created. The feeder finds any damage itself. */

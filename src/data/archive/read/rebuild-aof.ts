@@ -1,32 +1,16 @@
 import { createReadStream } from "node:fs";
 import { truncate } from "node:fs/promises";
 import { VedetteError } from "../../../base/errors.ts";
-import { advise, vedette } from "../../../base/remedy.ts";
+import { advise, vedette, type Advice } from "../../../base/remedy.ts";
 import type { BackupStore } from "../../store/backup-store.ts";
-import { DamagedBackupError, fetchStoredFile } from "../../store/checked-download.ts";
-import { listChainFiles, mapChainFiles, readChainIndex } from "../format/chain-store.ts";
-import { createIncompleteListingError } from "../check/check-chain.ts";
-import {
-  describeDamage,
-  findFirstSizeProblem,
-  findLastIntactTime,
-  toChainDamage,
-  type FileProblem,
-} from "../check/damage-decision.ts";
 import type { Context } from "../../../engine/context.ts";
 import { assertLocalFreeSpace } from "../../store/free-space.ts";
 import { findAofOffsetAfterTime } from "../../commands/aof-scanner.ts";
 import { findFlush, type FlushSearch } from "./flush-search.ts";
-import {
-  formatArchiveTime,
-  getLastArchivedCommandTime,
-  selectSegmentsUpTo,
-  type ArchiveChain,
-  type ChainDamage,
-  type RecoveryWindow,
-  type StoredAofChainFile,
-} from "../format/archive-chain.ts";
+import { formatArchiveTime, type ArchiveChain, type RecoveryWindow } from "../format/archive-chain.ts";
 import { createAofDirectory } from "../../scratch/aof-directory.ts";
+import { ArchiveReader } from "./archive-reader.ts";
+import { writeStreamToFile } from "../../../base/stream-to-file.ts";
 
 /** A request to download data from a backup store to this host. */
 export interface BackupDownloadOptions {
@@ -42,9 +26,6 @@ export interface BackupDownloadOptions {
   beforeFlushOf?: FlushSearch["isSelected"] | undefined;
 }
 
-/** A stored file, and where its content goes. */
-type ChainPart = StoredAofChainFile & { path: string; offset: number };
-
 /**
  * Builds an AOF directory from a chain and returns its path.
  *
@@ -56,8 +37,8 @@ export async function rebuildAofDirectory(
   chain: ArchiveChain,
   time: number,
 ): Promise<string> {
-  const { aofDir, increment, lastSegmentStart } = await downloadChain(request, chain, time);
-  await truncateAfter(request, increment, lastSegmentStart, time);
+  const { aofDir, increment, lastBatchStart } = await downloadChain(request, chain, time);
+  await truncateAfter(request, increment, lastBatchStart, time);
   return aofDir;
 }
 
@@ -82,55 +63,43 @@ export async function rebuildAofBeforeFlush(
   return aofDir;
 }
 
-/** Downloads a chain's base and the segments up to `lastTime` (Unix time in ms) as an AOF directory. */
+/** Downloads a chain's base and the commands up to `until` (Unix time in ms) as an AOF directory. */
 async function downloadChain(
-  request: BackupDownloadOptions,
+  options: BackupDownloadOptions,
   chain: ArchiveChain,
-  lastTime: number,
-): Promise<{ aofDir: string; increment: string; lastSegmentStart: number }> {
-  const { store, dir, action, onBytes } = request;
-  const { path: aofDir, base, increment } = await createAofDirectory(dir);
-  const listing = await listChainFiles(store, chain.id);
-  const index = await readChainIndex(store, chain, listing);
-  const fail = (problem: FileProblem) =>
-    createDamageError(request, chain, toChainDamage(chain, index, problem));
-  const segments = selectSegmentsUpTo(index.segments, lastTime);
-  // A listing shows most damage before a large base is downloaded.
-  const problem = findFirstSizeProblem([chain.base, ...segments], listing);
-  if (problem !== null) throw await fail(problem);
-  if (index.lostPage !== null && getLastArchivedCommandTime(index) <= lastTime)
-    throw await fail(index.lostPage);
-  const parts: ChainPart[] = [{ ...chain.base, path: base, offset: 0 }];
-  let commandBytes = 0;
-  for (const segment of segments) {
-    parts.push({
-      ...segment,
-      plainBytes: segment.end - segment.start,
-      path: increment,
-      offset: commandBytes,
-    });
-    commandBytes += segment.end - segment.start;
+  until: number,
+): Promise<{ aofDir: string; increment: string; lastBatchStart: number }> {
+  const { path: aofDir, base, increment } = await createAofDirectory(options.dir);
+  const [reader, baseFailed] = [new ArchiveReader(options.store), new AbortController()];
+  const { identities, dir, action } = options;
+  const request = {
+    identities,
+    dir,
+    action,
+    adviseOnDamage,
+    signal: AbortSignal.any([options.signal, baseFailed.signal]),
+  };
+  const { storedBytes, bytes } = await reader.measure(request, chain, until);
+  await assertLocalFreeSpace(aofDir, bytes, action);
+  let [baseBytes, commandBytes, lastBatchStart] = [0, 0, 0];
+  const onBytes = (done: number): void => options.onBytes((baseBytes = done) + commandBytes, storedBytes);
+  async function* readCommands(): AsyncGenerator<Buffer> {
+    for await (const batch of reader.read(request, { from: { chain, bytes: 0 }, until })) {
+      yield* batch.read();
+      [lastBatchStart, commandBytes] = [batch.end.bytes - batch.bytes, commandBytes + batch.storedBytes];
+      onBytes(baseBytes);
+    }
   }
-  await assertLocalFreeSpace(aofDir, chain.base.plainBytes + commandBytes, action);
-  const total = parts.reduce((sum, { bytes }) => sum + bytes, 0);
-  let downloadedBytes = 0;
-  await mapChainFiles(parts, request.signal, async (part) => {
-    let counted = 0;
-    const countBytes = (bytes: number): void => {
-      downloadedBytes += bytes - counted;
-      counted = bytes;
-      onBytes(downloadedBytes, total);
-    };
-    await fetchStoredFile({ ...request, onBytes: countBytes }, part, {
-      path: part.path,
-      start: part.offset,
-    }).catch(async (error: unknown) => {
-      throw error instanceof DamagedBackupError
-        ? await fail({ file: part.file, problem: "checksum" })
-        : error;
-    });
-  });
-  return { aofDir, increment, lastSegmentStart: parts.at(-1)?.offset ?? 0 };
+  const fetchedBase = reader.fetchBase({ ...request, onBytes }, chain, base);
+  fetchedBase.catch(() => baseFailed.abort());
+  // The base's error comes first, because no time can be restored without it.
+  await writeStreamToFile(readCommands(), increment).finally(() => fetchedBase);
+  return { aofDir, increment, lastBatchStart };
+}
+
+function adviseOnDamage(time: number | null): Advice {
+  const others = advise`${vedette`backup list`} shows the other times and backups`;
+  return advise`${time === null ? "choose another source" : `repeat the command with --to-time ${formatArchiveTime(time)}`}; ${others}`;
 }
 
 /** Removes the commands that are later than `time` (Unix time in ms). The search starts at byte `start`. */
@@ -148,21 +117,4 @@ async function truncateAfter(
     signal.throwIfAborted();
     throw new VedetteError(`${action}: truncating the append-only file at the requested time`, { cause });
   }
-}
-
-async function createDamageError(
-  { store, action }: BackupDownloadOptions,
-  chain: ArchiveChain,
-  damage: ChainDamage,
-): Promise<VedetteError> {
-  if (damage.problem === "missing" && (await store.isListingComplete?.()) === false)
-    return createIncompleteListingError(action, store, damage.file);
-  const time = findLastIntactTime(chain, damage);
-  const others = advise`${vedette`backup list`} shows the other times and backups`;
-  return new DamagedBackupError(`${action}: in ${store.location}, ${describeDamage(chain, damage)}`, {
-    next:
-      time === null
-        ? advise`put the file back if you have a copy; ${others}`
-        : advise`put the file back if you have a copy, or repeat the command with --to-time ${formatArchiveTime(time)}; ${others}`,
-  });
 }

@@ -23,6 +23,7 @@ export class ChecksumStream extends Transform {
   constructor(
     private readonly onBytes: (bytes: number) => void = () => {},
     private readonly maxBytes = Infinity,
+    private readonly isHashed = true,
   ) {
     super({ readableHighWaterMark: STREAM_CHUNK_BYTES, writableHighWaterMark: STREAM_CHUNK_BYTES });
   }
@@ -30,7 +31,7 @@ export class ChecksumStream extends Transform {
   override _transform(chunk: Buffer, _: BufferEncoding, done: TransformCallback): void {
     this.bytes += chunk.length;
     if (this.bytes > this.maxBytes) return done(new StreamTooLongError(this.maxBytes));
-    this.hash.update(chunk);
+    if (this.isHashed) this.hash.update(chunk);
     this.onBytes(this.bytes);
     done(null, chunk);
   }

@@ -1,0 +1,73 @@
+import { cpSync, readdirSync, mkdtempDisposableSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, vi } from "vitest";
+import { ArchiveFixture } from "../../../../test/support/recovery/archive-fixture.ts";
+import { ArchiveReader, type ReadRange } from "./archive-reader.ts";
+
+const { signal } = new AbortController();
+const createDir = () => mkdtempDisposableSync(join(tmpdir(), "vedette-reader-"));
+
+async function readText(reader: ArchiveReader, range: ReadRange): Promise<string> {
+  using dir = createDir();
+  let text = "";
+  for await (const batch of reader.read({ identities: [], action: "reading", signal, dir: dir.path }, range))
+    for await (const chunk of batch.read()) text += String(chunk);
+  return text;
+}
+
+it.each([0, 200_000])("reads from any byte, with values of %d bytes", async (valueBytes) => {
+  const archive = Object.assign(new ArchiveFixture(), { valueBytes });
+  await archive.extend(3);
+  const { chain, store } = archive;
+  const all = archive.getCommandsUpTo(chain.until);
+  for (const bytes of [0, 1, all.length / 3, all.length - 1, all.length])
+    expect(await readText(new ArchiveReader(store), { from: { chain, bytes } })).toBe(all.slice(bytes));
+});
+
+it("downloads a bounded number of segments ahead, and leaves no file behind when its consumer stops", async () => {
+  const archive = Object.assign(new ArchiveFixture(), { valueBytes: 200_000 });
+  await archive.extend(30);
+  const open = vi.spyOn(archive.store, "open");
+  using dir = createDir();
+  const request = { identities: [], action: "reading", signal, dir: dir.path };
+  let count = 0;
+  for await (const _ of new ArchiveReader(archive.store).read(request, {
+    from: { chain: archive.chain, bytes: 0 },
+  })) {
+    expect(open.mock.calls.filter(([name]) => name.includes(".aof"))).toHaveLength(16 + count);
+    expect(readdirSync(dir.path).length).toBeLessThanOrEqual(16);
+    if (++count === 10) break;
+  }
+  expect([count, readdirSync(dir.path)]).toEqual([10, []]);
+});
+
+it("reads no index page again while it follows a chain", async () => {
+  const archive = new ArchiveFixture();
+  await archive.extend(39);
+  const reader = new ArchiveReader(archive.store);
+  let text = await readText(reader, { from: { chain: archive.chain, bytes: 0 } });
+  for (let run = 0; run < 3; run++) {
+    await archive.extend(1);
+    using list = vi.spyOn(archive.store, "list");
+    text += await readText(reader, { from: { chain: archive.chain, bytes: text.length } });
+    expect(list).not.toHaveBeenCalled();
+  }
+  expect(text).toBe(archive.getCommandsUpTo(archive.chain.until));
+});
+
+it("reads no command twice where the next chain overlaps, and waits for one that is behind", async () => {
+  const [old, next] = [new ArchiveFixture(), new ArchiveFixture()];
+  await old.extend(3);
+  const read = async () => {
+    cpSync(next.dir, old.dir, { recursive: true });
+    return readText(new ArchiveReader(old.store), {
+      from: { chain: old.chain, bytes: 0 },
+      through: [next.chain],
+    });
+  };
+  await next.extend(2);
+  expect(await read()).toBe(old.getCommandsUpTo(old.chain.until));
+  await next.extend(3);
+  expect(await read()).toBe(next.getCommandsUpTo(next.chain.until));
+});
