@@ -25,6 +25,7 @@ import {
   type ParsedSource,
   checkNoPromptInCli,
 } from "./source-rules.ts";
+import { readsStandby, STANDBY_READERS } from "./standby-rule.ts";
 import { checkNoTextMatch } from "./text-match-rule.ts";
 
 const sources = repoFiles
@@ -252,6 +253,8 @@ describe("source files", () => {
     expect(productSources.flatMap(checkNoRuntimeComparison)).toEqual([]));
   test("tests for plain hosts only in the code for them", () =>
     expect(productSources.flatMap(checkNoHostsTest)).toEqual([]));
+  test("asks getExpectations instead of reading `standby`, except in the listed files", () =>
+    expect(new Set(productSources.filter(readsStandby).map(({ path }) => path))).toEqual(STANDBY_READERS));
   test("reads causes from typed fields instead of text", () =>
     expect(productSources.flatMap(checkNoTextMatch)).toEqual([]));
   test("suggests commands only as remedies", () =>

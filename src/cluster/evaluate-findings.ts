@@ -43,12 +43,12 @@ import {
 import { checkNodeScripts } from "./checks/node-script-checks.ts";
 import { checkServiceAddresses } from "./checks/service-address-checks.ts";
 import { checkStandby } from "./checks/standby-checks.ts";
-import type { StandbyStatus } from "./standby/standby-status.ts";
 import { replaceStarvedFindings } from "./checks/starvation-checks.ts";
 import { canBeRunning } from "./status/host-status.ts";
 import { adaptActions } from "./advice/adapt-remedy.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
+import { getExpectations } from "./expectations.ts";
 import type { FindingCode } from "./finding-codes/finding-table.ts";
 import type { Severity } from "./finding-codes/finding-definition.ts";
 import { checkStateRecords } from "./checks/record-checks.ts";
@@ -105,13 +105,8 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     checkAllCertificatesExpired(view) ??
     (rootCa?.isClusterWide ? rootCa.finding : checkAllUnreachable(view));
   if (clusterWide !== null) return [...checkForeignListeners(view), clusterWide];
-  const rootCaFinding = rootCa?.finding ?? null;
-  const all = (
-    snapshot.standby === undefined
-      ? runClusterChecks(view, { restore, rootCa: rootCaFinding })
-      : [...runStandbyChecks(view, snapshot.standby), rootCaFinding]
-  ).filter((finding) => finding !== null);
-  return mergeDuplicateFindings(all)
+  const all = runClusterChecks(view, { restore, rootCa: rootCa?.finding ?? null });
+  return mergeDuplicateFindings(all.filter((finding) => finding !== null))
     .filter((finding) => shouldReportFinding(snapshot, finding) && !isCausedByUnreachableHost(view, finding))
     .filter((finding) => !isCausedByAdoptedMaster(view, finding) && !isCausedByReplacement(view, finding))
     .filter(({ node }) => node === null || !rootCa?.affected.includes(node))
@@ -122,54 +117,30 @@ function runClusterChecks(
   view: SnapshotWithTopology,
   { restore, rootCa }: Record<"restore" | "rootCa", Finding | null>,
 ): (Finding | null)[] {
+  const { standby } = view.snapshot;
+  const { master, sentinels, backups, actions } = getExpectations(view.snapshot);
   return [
     ...checkForeignListeners(view),
     ...checkUnreachableHosts(view),
     checkOutdatedHosts(view),
-    ...checkTakeovers(view),
-    ...checkMaster(view),
+    ...(master ? [...checkTakeovers(view), ...checkMaster(view)] : []),
     ...checkAnonymousAccess(view),
-    ...checkApplicationOverload(view),
-    checkMasterActivity(view),
+    ...(master ? [...checkApplicationOverload(view), checkMasterActivity(view)] : []),
     ...checkCertificateExpiry(view),
     checkCertificateRenewal(view),
     rootCa,
-    ...checkDataNodes(view),
-    ...checkNodeScripts(view),
+    ...(standby ? checkStandby(view, standby) : [...checkDataNodes(view), ...checkNodeScripts(view)]),
     ...checkRecentCrashLoops(view),
-    ...checkClientCounts(view),
-    ...checkForeignReplicas(view),
-    ...checkSentinels(view),
-    ...checkForeignSentinels(view),
-    ...checkSentinelClocks(view),
-    ...checkSentinelTiming(view),
+    ...(master ? [...checkClientCounts(view), ...checkForeignReplicas(view)] : []),
+    ...(sentinels ? [...checkSentinels(view), ...checkForeignSentinels(view)] : []),
+    ...(sentinels ? [...checkSentinelClocks(view), ...checkSentinelTiming(view)] : []),
     ...checkAuxServices(view),
     checkAlertDelivery(view),
-    ...checkBackups(view),
-    restore,
-    checkUnfinishedPasswordRotation(view),
-    checkPasswordSecret(view),
-    ...checkUserSecrets(view),
+    ...(backups ? checkBackups(view) : []),
+    ...(actions ? [restore, checkUnfinishedPasswordRotation(view)] : []),
+    ...(actions ? [checkPasswordSecret(view), ...checkUserSecrets(view)] : []),
     checkUnappliedChanges(view),
-    ...checkDeploymentBestPractices(view),
-  ];
-}
-
-/** Runs the checks that need neither a master nor Sentinels. */
-function runStandbyChecks(view: SnapshotWithTopology, standby: StandbyStatus): (Finding | null)[] {
-  return [
-    ...checkForeignListeners(view),
-    ...checkUnreachableHosts(view),
-    checkOutdatedHosts(view),
-    ...checkStandby(view, standby),
-    ...checkAnonymousAccess(view),
-    ...checkCertificateExpiry(view),
-    checkCertificateRenewal(view),
-    ...checkRecentCrashLoops(view),
-    ...checkSupervisorsRunning(view),
-    ...checkAuxServices(view),
-    checkAlertDelivery(view),
-    checkUnappliedChanges(view),
+    ...(master ? checkDeploymentBestPractices(view) : checkSupervisorsRunning(view)),
   ];
 }
 

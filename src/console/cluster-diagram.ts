@@ -9,6 +9,7 @@ import { formatNodeOrAddress } from "../cluster/cluster-view.ts";
 import { usesBridgeNetwork, type NodeId, type Topology } from "../config/topology.ts";
 import { describeUnresponsiveNode, type UnresponsiveNode } from "./cluster-poller.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
+import { getExpectations } from "../cluster/expectations.ts";
 import type { Html } from "../html/html.ts";
 import { describeNodeHost, getNodeUrl } from "./pages/components.ts";
 
@@ -95,7 +96,7 @@ export function renderClusterDiagram(
       )}
     </ul>
   </div>`;
-  if (standby !== undefined) return html`<div class="${classes}">${copies}</div>`;
+  if (!getExpectations(snapshot).sentinels) return html`<div class="${classes}">${copies}</div>`;
   return html`<div class="${classes}">
     ${copies}
     <div class="votes">

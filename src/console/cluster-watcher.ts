@@ -27,6 +27,7 @@ import {
   type UnresponsiveNode,
   type ClusterObservation,
 } from "./cluster-poller.ts";
+import { getExpectations } from "../cluster/expectations.ts";
 import { WriteWatcher } from "./write-watcher.ts";
 
 /** All data from which the console pages are rendered, at one point in time. */
@@ -143,9 +144,9 @@ export class ConsolePageModelProvider {
     return this.addLatestData(await this.buildLiveView());
   }
 
-  /** Returns true if the last poll found a standby. It does not poll. */
-  isStandby(): boolean {
-    return this.latest?.view.snapshot.standby !== undefined;
+  /** Returns false if the last poll found a cluster that refuses operator actions. It does not poll. */
+  allowsActions(): boolean {
+    return this.latest === null || getExpectations(this.latest.view.snapshot).actions;
   }
 
   /** Returns a view in which `part` is current, or null if loading it takes too long. */

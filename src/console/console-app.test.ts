@@ -94,7 +94,7 @@ function createApp(
     follow: async function* () {},
     getLiveView: async () => view,
     getRefreshedView: async () => view,
-    isStandby: () => false,
+    allowsActions: () => true,
     events: async function* () {},
     getKeyPrefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
     getMonthReport: async () => null,

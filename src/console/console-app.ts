@@ -116,7 +116,7 @@ export function createConsoleApp(
       // A getter, so that the menu follows the observation that the page has waited for.
       get masthead() {
         const menu = canRunJobs(request)
-          ? renderJobMenu(deps.exposure !== "direct", watcher.isStandby())
+          ? renderJobMenu(deps.exposure !== "direct", watcher.allowsActions())
           : null;
         return renderMasthead(topology.name, new URL(request.req.url), menu, login);
       },

@@ -23,6 +23,7 @@ import {
   type JobSeverity,
 } from "./jobs.ts";
 import { canBeRunning } from "../cluster/status/host-status.ts";
+import { getExpectations } from "../cluster/expectations.ts";
 
 const SEVERITY_SUMMARIES: Record<JobSeverity, string> = {
   harmless: "Clients are not affected.",
@@ -57,11 +58,11 @@ const JOB_STATE_LABELS: Record<ConsoleJobStatus["state"], string> = {
  * starts at its incident instead.
  *
  * @param isInPod omits `up`, which cannot run in a Kubernetes pod
- * @param isStandby omits every other action, because a standby refuses it
+ * @param allowsActions false omits every other action, because the cluster would refuse it
  */
-export function renderJobMenu(isInPod: boolean, isStandby: boolean): Html | null {
+export function renderJobMenu(isInPod: boolean, allowsActions: boolean): Html | null {
   const jobs = Object.entries(JOB_DEFINITIONS).filter(
-    ([name]) => name !== "acknowledge" && !(name === "up" ? isInPod : isStandby),
+    ([name]) => name !== "acknowledge" && (name === "up" ? !isInPod : allowsActions),
   );
   if (jobs.length === 0) return null;
   return html`<button class="button" popovertarget="job-menu">Actions</button>
@@ -89,7 +90,8 @@ export function renderNodeActions(
   nodeId: NodeId,
   { view: { snapshot }, canRunJobs }: { view: Pick<ConsolePageModel, "snapshot">; canRunJobs: boolean },
 ): Html {
-  if (snapshot.standby !== undefined) return html`<p>A standby has no actions for a single node.</p>`;
+  const expected = getExpectations(snapshot);
+  if (!expected.actions) return html`<p>${expected.reasons.actions}</p>`;
   if (!canRunJobs) return html`<p>This session is read-only; log in with the password to run actions.</p>`;
   const dataNode = snapshot.nodes.find(({ node }) => node === nodeId);
   const sentinel = snapshot.sentinels.find(({ node }) => node === nodeId);

@@ -8,6 +8,7 @@ import {
   isSameNode,
   isWritableMaster,
 } from "../cluster-view.ts";
+import { getExpectations } from "../expectations.ts";
 import { formatEndpointOutage, type EndpointAvailability } from "./endpoint-availability.ts";
 import { isExternalMaster } from "../status/external-master.ts";
 import { describeFailoverPause } from "../failover/failover-pause.ts";
@@ -110,7 +111,8 @@ export function evaluateAvailability(
  * Without a majority of Sentinels, connected clients keep using the master that they know. The remaining
  * Sentinels and the replication links show which node that is.
  */
-export function findServingMaster({ master, nodes, sentinels, standby }: ObservedServers): NodeId | null {
+export function findServingMaster(snapshot: ObservedServers): NodeId | null {
+  const { master, nodes, sentinels } = snapshot;
   if (master !== null) return master.node;
   const reported = findNewestReport(sentinels);
   const writable = nodes.filter(isWritableMaster);
@@ -119,8 +121,8 @@ export function findServingMaster({ master, nodes, sentinels, standby }: Observe
   if (sole !== undefined && (reported === undefined || listFollowers(nodes, sole).length > 0))
     return sole.node;
   if (reported !== undefined) return reported.masterNode;
-  // The other nodes of a standby replicate from a replica.
-  if (writable.length > 1 || standby !== undefined) return null;
+  // In a cluster that should have no master, the upstream node is a replica too.
+  if (writable.length > 1 || !getExpectations(snapshot).master) return null;
   const isUpstream = (node: RedisStatus) => nodes.some(({ replicaOf }) => hasAddress(node, replicaOf));
   return getOnly(nodes.filter((node) => node.role === "master" || isUpstream(node)))?.node ?? null;
 }
@@ -221,12 +223,6 @@ function describeUnusableSnapshot(snapshot: Snapshot): string | null {
     : describeInconclusive(inconclusive);
 }
 
-/** Returns why all three answers are no on a standby, or null once a promotion has made a node master. */
-function describeReadOnlyStandby({ standby }: Snapshot): string | null {
-  if (standby === undefined || standby.phase === "starting") return null;
-  return `the cluster is a read-only standby of ${standby.source}`;
-}
-
 /** Returns the address of the master that the Sentinels report if it is not a node of this cluster. */
 function findUnmanagedMaster(snapshot: Snapshot): Address | null {
   if (findServingMaster(snapshot) !== null) return null;
@@ -261,8 +257,8 @@ export function selectWriteTarget(snapshot: Snapshot): WriteProbePlan {
  * loading or a replica. Otherwise returns the server to probe. The snapshot must be current.
  */
 export function planWriteProbe(snapshot: Snapshot): WriteProbePlan {
-  const standby = describeReadOnlyStandby(snapshot);
-  if (standby !== null) return { answer: createNoMasterWrites(standby) };
+  const readOnly = getExpectations(snapshot).reasons.writes;
+  if (readOnly !== undefined) return { answer: createNoMasterWrites(readOnly) };
   const unusable = describeUnusableSnapshot(snapshot);
   if (unusable !== null) return { answer: createUnknownWrites(null, unusable) };
   const target = selectWriteTarget(snapshot);
@@ -366,8 +362,8 @@ export function createUnknownWrites(node: string | null, reason: string): WriteA
  * Sentinel is enough, and one that reports another node is enough to misdirect clients.
  */
 export function evaluateDiscovery(topology: Topology, snapshot: Snapshot): AvailabilityAnswer {
-  const standby = describeReadOnlyStandby(snapshot);
-  if (standby !== null) return answerNo(standby);
+  const readOnly = getExpectations(snapshot).reasons.writes;
+  if (readOnly !== undefined) return answerNo(readOnly);
   const lost = snapshot.changedServices?.find(({ usedAddress }) =>
     snapshot.sentinels.some(({ master }) => master?.host === usedAddress),
   );
@@ -400,8 +396,8 @@ export function evaluateDiscovery(topology: Topology, snapshot: Snapshot): Avail
 /** Answers whether the Sentinels would promote a replica if the master failed now. */
 export function evaluateFailover(topology: Topology, snapshot: Snapshot): AvailabilityAnswer {
   const { pause, observedAt, nodes, sentinels, quorum } = snapshot;
-  const standby = describeReadOnlyStandby(snapshot);
-  if (standby !== null) return answerNo(standby);
+  const readOnly = getExpectations(snapshot).reasons.writes;
+  if (readOnly !== undefined) return answerNo(readOnly);
   const unusable = describeUnusableSnapshot(snapshot);
   if (unusable !== null) return answerUnknown(unusable);
   if (pause !== null) return answerNo(describeFailoverPause(pause, observedAt));
@@ -441,9 +437,9 @@ function canBeSelected(topology: Topology, { nodes, sentinels }: Snapshot, repli
   return isKnown && (linkDownMs <= 10 * topology.sentinel.downAfterMs || !nodes.some(isWritableMaster));
 }
 
-/** Returns true if the master accepts writes, and no probe of a client's address has failed or was inconclusive. */
-export function canAllClientsWrite({ ok, endpoints = [] }: WriteAvailability): boolean {
-  return ok === true && endpoints.every((endpoint) => endpoint.ok === true);
+/** Returns true if no master is expected, or if it accepts writes and so does each address that clients use. */
+export function areWritesAsExpected(snapshot: Snapshot, { ok, endpoints = [] }: WriteAvailability): boolean {
+  return !getExpectations(snapshot).master || (ok === true && endpoints.every((each) => each.ok === true));
 }
 
 /** Formats write availability as a short label, such as `NO WRITES for 14s`. The label omits the reason. */

@@ -1,6 +1,7 @@
 import type { NodeId } from "../../config/topology.ts";
 import { findServingMaster, isConfirmedMaster, isStopped } from "./availability.ts";
 import type { RedisStatus, Snapshot } from "../snapshot.ts";
+import { getExpectations } from "../expectations.ts";
 
 // Decides the role labels of the data pods, on which the Kubernetes Services NAME-master and NAME-replicas select.
 
@@ -17,8 +18,8 @@ export function computeRoleLabels(snapshot: Snapshot, current: RoleLabels): Role
     if (node === master) return "master";
     const status = snapshot.nodes.find((each) => each.node === node);
     if (status === undefined || isStopped(status)) return null;
-    // The links of an idle standby time out. Its pods are ready only while they have the source's data.
-    if (status.role === "replica" && snapshot.standby !== undefined) return "replica";
+    // Without a master, idle links time out. Such a pod is ready only while it has its source's data.
+    if (status.role === "replica" && !getExpectations(snapshot).master) return "replica";
     if (status.role !== null) return status.role === "replica" && status.link === "up" ? "replica" : null;
     return label === "replica" && !isDownForSentinels(snapshot, status) ? "replica" : null;
   };

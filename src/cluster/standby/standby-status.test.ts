@@ -68,7 +68,7 @@ it("summarizes the source, the lag and whether the source is archiving", () => {
   );
   const ended = getStandby({ archive: { ...ARCHIVE, isFinal: true } });
   expect(summarizeStandby(ended, FIXTURE_NOW)).toMatch(/; the source is not archiving$/);
-  expect(toStandbyJson(ended, FIXTURE_NOW)).toEqual({
+  expect(toStandbyJson({ ...buildStandbyCluster().snapshot, standby: ended })).toEqual({
     source: "shop",
     completeUntil: "2026-01-02T03:04:01.678Z",
     sourceArchiving: false,
@@ -80,7 +80,7 @@ it("claims nothing before the feeder has reported", () => {
   expect(summarizeStandby(standby, FIXTURE_NOW)).toBe(
     "standby of shop, no data yet; it is unknown whether the source is archiving",
   );
-  expect(toStandbyJson(standby, FIXTURE_NOW)).toEqual({
+  expect(toStandbyJson({ ...buildStandbyCluster().snapshot, standby })).toEqual({
     source: "shop",
     completeUntil: null,
     sourceArchiving: null,

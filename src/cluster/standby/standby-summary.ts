@@ -1,7 +1,7 @@
 import prettyMs from "pretty-ms";
 import { formatUtcTime } from "../../base/units.ts";
 import { isSourceArchiving, PARKED_ADDRESS, type StandbyStatus } from "./standby-status.ts";
-import type { RedisStatus } from "../snapshot.ts";
+import type { RedisStatus, Snapshot } from "../snapshot.ts";
 
 /** The state of a standby. */
 export interface StandbyJson {
@@ -13,13 +13,14 @@ export interface StandbyJson {
   sourceArchiving: boolean | null;
 }
 
-/** Converts the state of a standby to the `standby` field of `vedette status --json`. */
-export function toStandbyJson(standby: StandbyStatus, now: number): StandbyJson {
+/** Returns the `standby` field of `vedette status --json`, which is null for an ordinary cluster. */
+export function toStandbyJson({ standby, observedAt }: Snapshot): StandbyJson | null {
+  if (standby === undefined) return null;
   const until = standby.progress?.completeUntil ?? null;
   return {
     source: standby.source,
     completeUntil: until === null ? null : new Date(until).toISOString(),
-    sourceArchiving: isSourceArchiving(standby, now),
+    sourceArchiving: isSourceArchiving(standby, observedAt),
   };
 }
 

@@ -163,7 +163,7 @@ export function toStatusJson(
     },
     discovery,
     failover,
-    standby: snapshot.standby === undefined ? null : toStandbyJson(snapshot.standby, snapshot.observedAt),
+    standby: toStandbyJson(snapshot),
     master: snapshot.master === null ? null : toNamedAddress(topology, snapshot.master),
     epoch: snapshot.epoch,
     quorum: {

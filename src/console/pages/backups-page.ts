@@ -15,6 +15,7 @@ import { createNumberCell, renderHeaderRow, renderTableRow, renderTile, type Htm
 import type { LoadResult } from "../background-cache.ts";
 import { getLoadedValue } from "../background-data.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
+import { getExpectations } from "../../cluster/expectations.ts";
 import {
   formatRoughDuration,
   renderBadge,
@@ -43,7 +44,7 @@ export function renderBackupsPage(input: PageInput): Html {
   const list = getLoadedValue(latest);
   return html`<div class="heading">
       <h1>Backups</h1>
-      ${canRunJobs && view.snapshot.standby === undefined ? html`<a class="button end" href="/job/backup">Back up now</a>` : null}
+      ${canRunJobs && getExpectations(view.snapshot).backups ? html`<a class="button end" href="/job/backup">Back up now</a>` : null}
     </div>
     ${renderProblemsCard(input, findings)}
     ${renderCard(
@@ -70,6 +71,7 @@ function renderListingTime(latest: LoadResult<BackupList>): Html | null {
 
 function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): Html {
   const { backup } = topology;
+  const expected = getExpectations(view.snapshot);
   const { newestVerified, oldestVerified, recoveryWindow } = list;
   const describeTime = (time: number | null) =>
     time === null ? "none" : `${formatDateAndSecond(time)} (${formatAge(view, time)})`;
@@ -93,7 +95,7 @@ function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): 
     ],
     ["Schedule", backup.schedule === null ? "none" : html`<code>${backup.schedule}</code>`],
   ])}
-  ${view.snapshot.standby === undefined ? renderBackupNotes(topology, list) : html`<p class="soft">A standby creates no backups until its promotion.</p>`}`;
+  ${expected.backups ? renderBackupNotes(topology, list) : html`<p class="soft">${expected.reasons.backups}</p>`}`;
 }
 
 function renderBackupTable(topology: Topology, { backups }: BackupList): Html {

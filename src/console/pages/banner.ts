@@ -11,6 +11,7 @@ import { isDataLoss, listOpenIncidents, summarizeIncidents } from "../../cluster
 import { summarizeStandby } from "../../cluster/standby/standby-summary.ts";
 import type { Html } from "../../html/html.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
+import { getExpectations } from "../../cluster/expectations.ts";
 import { groupFindings } from "./findings.ts";
 
 interface StatusSummary {
@@ -68,7 +69,7 @@ export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
       ${open.some(isDataLoss) ? html`<a class="loss" href="/incidents">${summarizeIncidents(open)}</a>` : null}
     </div>
     ${
-      view.snapshot.standby === undefined
+      getExpectations(view.snapshot).master
         ? html`<ul class="answers">
             ${answers}
           </ul>`

@@ -6,6 +6,7 @@ import { renderJobLink } from "../job-pages.ts";
 import { linkNodes, renderBadge, renderCard, type BadgeTone, type PageInput } from "./components.ts";
 import { FINDINGS, type FindingCode } from "../../cluster/finding-codes/finding-table.ts";
 import type { Severity } from "../../cluster/finding-codes/finding-definition.ts";
+import { getExpectations } from "../../cluster/expectations.ts";
 
 /** Findings with one cause. `main` is the one that describes the incident best. */
 export interface FindingGroup {
@@ -123,7 +124,7 @@ function renderFinding(
 ): Html {
   const advice = html`<p class="finding-meta">
     <span>${renderRemedy(remedy)}</span>
-    ${canRunJobs && view.snapshot.standby === undefined ? renderJobLink(remedy) : null}
+    ${canRunJobs && getExpectations(view.snapshot).actions ? renderJobLink(remedy) : null}
     ${["memory", "application"].includes(FINDINGS[code].group) ? html`<a class="do" href="/memory">Memory and load</a>` : null}
   </p>`;
   return html`<li data-key="${code} ${node}">

@@ -28,6 +28,7 @@ import {
 } from "./components.ts";
 import { renderProblemsCard } from "./findings.ts";
 import { canBeRunning } from "../../cluster/status/host-status.ts";
+import { getExpectations } from "../../cluster/expectations.ts";
 import { formatPreciseTimestamp } from "../../terminal/text-format.ts";
 
 type NodeStatus = RedisStatus | SentinelStatus;
@@ -88,7 +89,7 @@ export function renderNodeListPage({ topology, view }: PageInput): Html {
   return html`<div class="heading"><h1>Nodes</h1></div>
     ${renderExpiryNote(view)}
     ${renderCard("data-nodes", "Data nodes", renderDataTable("Data nodes", nodeHeader, nodeRows))}
-    ${view.snapshot.standby === undefined ? renderCard("sentinels", "Sentinels", renderDataTable("Sentinels", sentinelHeader, sentinelRows)) : null}`;
+    ${getExpectations(view.snapshot).sentinels ? renderCard("sentinels", "Sentinels", renderDataTable("Sentinels", sentinelHeader, sentinelRows)) : null}`;
 }
 
 /** Renders the page of the data node or Sentinel that the `id` parameter names. */

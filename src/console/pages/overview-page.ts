@@ -16,14 +16,15 @@ import { renderDataSafetyCard } from "./backups-page.ts";
 import { parseTimeRange, renderCard, renderRangeLinks, type PageInput } from "./components.ts";
 import { renderAdviceCard, renderProblemsCard } from "./findings.ts";
 import { listOpenIncidents, summarizeIncidents } from "../../cluster/incident.ts";
+import { getExpectations } from "../../cluster/expectations.ts";
 
-/** Renders the overview: what needs action, the topology, the recent history, clients and data safety. The last three concern writes and backups, so a standby omits them. */
+/** Renders the overview: what needs action, the topology, the recent history, clients and data safety. The last three concern writes and backups, so they need a master. */
 export function renderOverviewPage(input: PageInput): Html {
   const { view, params } = input;
   const range = parseTimeRange(params, "1h");
   const state = html`${renderProblemsCard(input, view.findings)} ${renderIncidentsCard(view)}
   ${renderScheduleCard(view)} ${renderCard("topology", "Topology", renderPicture(input, true))}`;
-  if (view.snapshot.standby !== undefined) return html`${state} ${renderAdviceCard(input, view.findings)}`;
+  if (!getExpectations(view.snapshot).master) return html`${state} ${renderAdviceCard(input, view.findings)}`;
   return html`${state}
     <section class="card" id="timeline">
       <div class="heading">

@@ -1,6 +1,7 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeTakeover, getReplacement, type Takeover } from "../../cluster/recovery/takeover-status.ts";
 import { FENCE_SETTINGS } from "../../cluster/failover/fence-settings.ts";
+import { isArchivingCluster } from "../../cluster/expectations.ts";
 import { isOnLocalHost, type NodeId } from "../../config/topology.ts";
 import { queryNode, requireNode, type Context } from "../../engine/context.ts";
 import { runTaskOnNodesConcurrently, type SupervisorTask } from "../../engine/supervisor-task.ts";
@@ -49,7 +50,7 @@ export class ReplacedClusterFence implements SupervisorTask {
 
   private async checkOnce(snapshot: Snapshot): Promise<Takeover | null> {
     const { topology } = this.ctx;
-    if (this.hasChecked || snapshot.standby !== undefined || !topology.backup.pointInTime) return null;
+    if (this.hasChecked || !isArchivingCluster(topology, snapshot)) return null;
     this.hasChecked = true; // the archiver repeats a check that fails
     if (!(await isInterrupted(this.ctx, snapshot))) return null;
     return recordTakeoverCheck(this.ctx, await openBackupStore(this.ctx, null, topology.baseDir), true);

@@ -5,11 +5,11 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { formatDuration } from "../../base/units.ts";
 import { isWritableMaster } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { getReplacement } from "../../cluster/recovery/takeover-status.ts";
 import type { Topology } from "../../config/topology.ts";
 import { captureCliOutput } from "../../engine/cli-subprocess.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
+import { isArchivingCluster } from "../../cluster/expectations.ts";
 import type { ArchiveStepKind, StepExecutors } from "../../engine/step-executors.ts";
 import { findPendingFailover, type PendingFailover } from "./pending-failover-decision.ts";
 import { waitForPendingFailover } from "./pending-failover.ts";
@@ -19,11 +19,6 @@ import { canStopDespite, createArchiveRefusal, type StopConsent } from "./stop-r
 const TIMEOUT_MS = { first: 5 * 60_000, last: 2 * 60_000 };
 /** The timeout of each run when systemd stops the cluster, in ms. It kills a user's units after 2 minutes. */
 const SERVICE_STOP_TIMEOUT_MS = 30_000;
-
-/** Returns true if the cluster extends an archive. That of a replaced cluster must keep its end. */
-export function isArchivingCluster({ backup }: Topology, snapshot: Snapshot): boolean {
-  return backup.pointInTime && snapshot.standby === undefined && getReplacement(snapshot) === null;
-}
 
 /** Returns true if a graceful `down` must archive the last writes. */
 export function shouldCompleteArchive(topology: Topology, snapshot: Snapshot): boolean {

@@ -8,7 +8,7 @@ import {
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { describeRetainedData, planDown, assertDataFilesExist } from "./plan-down.ts";
-import { isArchivingCluster, shouldCompleteArchive, ShutdownArchiver } from "./archive-before-stop.ts";
+import { shouldCompleteArchive, ShutdownArchiver } from "./archive-before-stop.ts";
 import { findPendingFailover } from "./pending-failover-decision.ts";
 import { createPendingFailoverRefusal, waitForPendingFailover } from "./pending-failover.ts";
 import { canStopDespite, NO_STOP_CONSENT, type StopConsent } from "./stop-risks.ts";
@@ -24,6 +24,7 @@ import { cancelSchedule } from "../failover/switchover/schedule-record.ts";
 import { nullIfDamaged } from "../../engine/damaged-records.ts";
 import { assertFileMatchesCluster } from "../../cluster/changes/protections.ts";
 import { readExistingCluster } from "./existing-cluster.ts";
+import { isArchivingCluster } from "../../cluster/expectations.ts";
 
 export interface DownResult {
   state: "down";

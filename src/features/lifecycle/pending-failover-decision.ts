@@ -1,6 +1,7 @@
 import { findRedisNodeIdAt, hasMaster } from "../../cluster/cluster-view.ts";
 import { getRequiredFailoverVotes } from "../../cluster/failover/failover-readiness.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import { getExpectations } from "../../cluster/expectations.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 
 /**
@@ -19,8 +20,8 @@ export interface PendingFailover {
 
 /** Returns the failover that a stop would prevent, or null. It is pending until a majority of the Sentinels has recorded it. */
 export function findPendingFailover(topology: Topology, snapshot: Snapshot): PendingFailover | null {
-  const { nodes, sentinels, master: reported, pause, standby } = snapshot;
-  if (standby !== undefined || (reported === null && hasMaster(snapshot))) return null;
+  const { nodes, sentinels, master: reported, pause } = snapshot;
+  if (!getExpectations(snapshot).master || (reported === null && hasMaster(snapshot))) return null;
   const candidates = nodes.filter(
     ({ state, role, priority }) => state === "up" && (role === "master" || (priority ?? 0) > 0),
   );

@@ -22,6 +22,7 @@ import {
 } from "../../runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { describePortHolder } from "../../runtimes/control-plane/processes/port-probes.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
+import { getExpectations } from "../../cluster/expectations.ts";
 import { getBackupOrigin } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD, TEST_ALERT_RECORD } from "../../state/state-records.ts";
@@ -134,9 +135,9 @@ function createBackupMetricsTask(
   return {
     name: "backup-metrics",
     timeoutMs: REMOTE_CHECK_INTERVAL_MS,
-    async run({ observedAt, standby }, signal) {
-      // A standby has no backups, and must not change the store.
-      if (standby !== undefined || !hasElapsed(checkedAt, intervalMs, observedAt)) return;
+    async run(snapshot, signal) {
+      const { observedAt } = snapshot;
+      if (!getExpectations(snapshot).backups || !hasElapsed(checkedAt, intervalMs, observedAt)) return;
       checkedAt = observedAt;
       metrics.recordBackupPeriod(getLongestScheduleInterval(schedule, timeZone, observedAt));
       metrics.recordBackup(

@@ -6,6 +6,7 @@ import { compareBySeriousness, type Finding } from "../../../cluster/finding.ts"
 import { evaluateFindings, shouldReportFinding } from "../../../cluster/evaluate-findings.ts";
 import { adaptActions } from "../../../cluster/advice/adapt-remedy.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
+import { getExpectations } from "../../../cluster/expectations.ts";
 import { diagnoseAccess, diagnoseAclUsers } from "./doctor-access-checks.ts";
 import { diagnoseBackups, diagnoseMissingDataFiles } from "./doctor-backup-checks.ts";
 import {
@@ -74,26 +75,21 @@ const BLOCKING_CODES: ReadonlySet<string> = new Set([
   "CERTIFICATE_EXPIRES",
 ]);
 
-const DOCTOR_CHECKS = [
-  diagnoseSyncLoops,
-  diagnoseMissingDataFiles,
-  diagnoseAccess,
-  diagnoseAclUsers,
-  diagnoseSettings,
-  diagnoseReplication,
-  diagnoseMemory,
-  diagnoseClientLoad,
-  diagnoseHost,
-  diagnoseServerVersions,
-  diagnoseBackups,
-];
-
-/** A standby has no master, Sentinels or backups. */
-const SKIPPED_ON_STANDBY = [diagnoseSyncLoops, diagnoseReplication, diagnoseBackups];
-
 function runDoctorChecks(ctx: DoctorContext): Diagnosis[] {
-  const skipped = ctx.snapshot.standby === undefined ? [] : SKIPPED_ON_STANDBY;
-  return DOCTOR_CHECKS.flatMap((check) => (skipped.includes(check) ? [] : check(ctx))).map((result) => ({
+  const expected = getExpectations(ctx.snapshot);
+  return [
+    ...(expected.master ? diagnoseSyncLoops(ctx) : []),
+    ...diagnoseMissingDataFiles(ctx),
+    ...diagnoseAccess(ctx),
+    ...diagnoseAclUsers(ctx),
+    ...diagnoseSettings(ctx),
+    ...(expected.master ? diagnoseReplication(ctx) : []),
+    ...diagnoseMemory(ctx),
+    ...diagnoseClientLoad(ctx),
+    ...diagnoseHost(ctx),
+    ...diagnoseServerVersions(ctx),
+    ...(expected.backups ? diagnoseBackups(ctx) : []),
+  ].map((result) => ({
     ...result,
     risk: result.risk ?? FINDINGS[result.code].risk,
     evidence: result.evidence ?? {},

@@ -28,6 +28,7 @@ import { adaptActions } from "../../../cluster/advice/adapt-remedy.ts";
 import { describeSimultaneousReboots, STAGGER_REBOOTS } from "../../../cluster/advice/automatic-reboots.ts";
 import { formatHostNames } from "../../../cluster/status/host-status.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
+import { getExpectations, listExpectedNodes } from "../../../cluster/expectations.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
 import { diagnoseServerVersions } from "./doctor-version-checks.ts";
 import { listCriticalFailureDomains } from "../../../config/rules/zone-rules.ts";
@@ -63,10 +64,11 @@ const MAX_FAILOVER_TEST_AGE_MS = 90 * 86_400_000;
  */
 export function evaluateProductionChecklist(inputs: ChecklistInputs): ProductionChecklistItem[] {
   const isNoNodeReachable = inputs.diagnostics.nodes.length === 0;
+  const noMaster = getExpectations(inputs.snapshot).reasons.master;
   const items = CHECKLIST.map(([item, title, check]) => {
-    const { action, ...outcome } =
-      inputs.snapshot.standby !== undefined && ITEMS_REQUIRING_MASTER.has(item)
-        ? AFTER_PROMOTION
+    const { action, ...outcome }: ChecklistResult =
+      noMaster !== undefined && ITEMS_REQUIRING_MASTER.has(item)
+        ? { result: "unverified", observed: noMaster, action: "check this item after a promotion" }
         : isNoNodeReachable && ITEMS_REQUIRING_NODES.has(item)
           ? NO_NODE_REACHABLE
           : check(inputs);
@@ -89,13 +91,8 @@ const NO_NODE_REACHABLE: ChecklistResult = {
   action: START_PROCESSES,
 };
 
-/** The checklist items that a standby cannot meet. */
+/** The checklist items that a cluster without a master cannot meet. */
 const ITEMS_REQUIRING_MASTER: ReadonlySet<string> = new Set(["backups", "failover-tested", "restore-tested"]);
-const AFTER_PROMOTION: ChecklistResult = {
-  result: "unverified",
-  observed: "the cluster is a standby",
-  action: "check this item after a promotion",
-};
 
 const CHECKLIST: readonly (readonly [
   item: string,
@@ -138,15 +135,14 @@ function getSecurityDriftAdvice({ runtime }: Topology): Advice {
 
 /**
  * Fails a security check if any node did not reply, because that node could not be verified. Returns null if
- * all replied. The Sentinels of a standby do not run.
+ * all replied.
  */
 function failIfUnanswered({
   topology,
   snapshot,
   diagnostics: { access },
 }: ChecklistInputs): ChecklistResult | null {
-  const expected = snapshot.standby === undefined ? listAllNodes(topology) : topology.redis.nodes;
-  const unanswered = expected
+  const unanswered = listExpectedNodes(topology, snapshot)
     .map(({ id }) => id)
     .filter((id) => !access.nodes.some(({ node }) => node === id));
   if (unanswered.length === 0) return null;

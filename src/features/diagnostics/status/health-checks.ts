@@ -21,6 +21,7 @@ import {
   type SnapshotWithTopology,
 } from "../../../cluster/cluster-view.ts";
 import { isParked, summarizeStandby } from "../../../cluster/standby/standby-summary.ts";
+import { getExpectations } from "../../../cluster/expectations.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
@@ -71,12 +72,7 @@ export function buildHealthChecks(
       ];
   if (listProblems("cluster").length > 0)
     return [...answers, createFailedCheck("cluster", listProblems("cluster"))];
-  const components = summarizeComponents(createSnapshotWithTopology(topology, snapshot)).filter(
-    (component) =>
-      !standby ||
-      isUsedByStandby(snapshot, component) ||
-      problems.some(({ node }) => node === component.check),
-  );
+  const components = summarizeComponents(createSnapshotWithTopology(topology, snapshot), problems);
   // Optional components have a line only when they are configured, but can have a finding regardless.
   const unlisted = [...new Set(problems.map(getGroup))].filter(
     (group) => group !== "failover" && components.every(({ kind }) => kind !== group),
@@ -123,35 +119,25 @@ interface ComponentHealth {
   isOk: boolean;
 }
 
-const GROUPS_UNUSED_BY_STANDBY: readonly HealthCheckGroup[] = [
-  "master",
-  "sentinels",
-  "quorum",
-  "memory",
-  "backups",
-];
-
-function isUsedByStandby({ sentinels }: Snapshot, { kind, check }: ComponentHealth): boolean {
-  return !GROUPS_UNUSED_BY_STANDBY.includes(kind) && sentinels.every(({ node }) => node !== check);
-}
-
-function summarizeComponents(view: SnapshotWithTopology): ComponentHealth[] {
+/** Summarizes the expected components, and any Sentinel that has a problem. */
+function summarizeComponents(view: SnapshotWithTopology, problems: readonly Finding[]): ComponentHealth[] {
   const { snapshot } = view;
+  const expected = getExpectations(snapshot);
+  const isListed = ({ node }: SentinelStatus) => expected.sentinels || problems.some((p) => p.node === node);
   const master = snapshot.nodes.find(({ node }) => node === findServingMaster(snapshot)) ?? null;
   return [
     ...summarizeHosts(view),
-    summarizeMaster(view, master),
+    ...(expected.master ? [summarizeMaster(view, master)] : []),
     ...snapshot.nodes.map(summarizeNode),
-    ...snapshot.sentinels.map(summarizeSentinel),
-    summarizeAgreement(view),
-    summarizeQuorum(view),
+    ...snapshot.sentinels.filter(isListed).map(summarizeSentinel),
+    ...(expected.sentinels ? [summarizeAgreement(view), summarizeQuorum(view)] : []),
     summarizePersistence(view),
-    summarizeMemory(master),
+    ...(expected.master ? [summarizeMemory(master)] : []),
     summarizeVersions(view),
     summarizeSupervisor(view),
     ...summarizeProxy(view),
     ...summarizeMonitoring(view),
-    ...summarizeBackups(view),
+    ...(expected.backups ? summarizeBackups(view) : []),
   ];
 }
 

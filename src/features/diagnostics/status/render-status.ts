@@ -23,7 +23,7 @@ import { isParked, summarizeStandby } from "../../../cluster/standby/standby-sum
 import { toHostsJson } from "../../../cluster/status/status-json.ts";
 import { describeActiveSchedule } from "../../../cluster/failover/switchover-schedule.ts";
 import {
-  canAllClientsWrite,
+  areWritesAsExpected,
   describeIsolation,
   findServingMaster,
   formatWriteAvailability,
@@ -32,6 +32,7 @@ import {
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import type { FindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 import { listOpenIncidents } from "../../../cluster/incident.ts";
+import { getExpectations } from "../../../cluster/expectations.ts";
 import { renderIncidentCount } from "../../incidents/render-incidents.ts";
 
 /**
@@ -49,7 +50,8 @@ export function renderClusterStatus(
   const isClusterDown = findings.some(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
   const incidents = listOpenIncidents(snapshot);
   const { standby, cluster, observedAt } = snapshot;
-  const sentinelTable = standby === undefined ? ["", ...renderSentinelTable(topology, snapshot, colors)] : [];
+  const { sentinels } = getExpectations(snapshot);
+  const sentinelTable = sentinels ? ["", ...renderSentinelTable(topology, snapshot, colors)] : [];
   return [
     ...(standby === undefined
       ? [...renderAvailability(snapshot, availability, colors), ...renderConsensusLines(snapshot, colors)]
@@ -65,7 +67,7 @@ export function renderClusterStatus(
     ...renderAuxServiceLines(snapshot, colors),
     "",
     ...renderFindingLines(findings, colors),
-    ...(findings.length === 0 && (standby !== undefined || canAllClientsWrite(availability.writes))
+    ...(findings.length === 0 && areWritesAsExpected(snapshot, availability.writes)
       ? [colors.green(incidents.length === 0 ? "no problems found" : "no current problems")]
       : []),
     ...renderIncidentCount(incidents, colors),

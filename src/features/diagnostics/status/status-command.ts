@@ -1,4 +1,4 @@
-import { canAllClientsWrite } from "../../../cluster/availability/availability.ts";
+import { areWritesAsExpected } from "../../../cluster/availability/availability.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { toSentinelStatusJson, toStatusJson } from "../../../cluster/status/status-json.ts";
@@ -57,9 +57,7 @@ async function printStatusOnce(ctx: Context, io: Io, asJson: boolean, prefix: st
   const availability = await probeAvailability(ctx, snapshot);
   if (asJson) printJson(io, toStatusJson(ctx.topology, snapshot, findings, availability));
   else io.out(prefix + renderClusterStatus(ctx.topology, snapshot, findings, availability, io.colors));
-  return isHealthy(findings) && (snapshot.standby !== undefined || canAllClientsWrite(availability.writes))
-    ? 0
-    : 1;
+  return isHealthy(findings) && areWritesAsExpected(snapshot, availability.writes) ? 0 : 1;
 }
 
 function parseWatchInterval(watch: string | true): number {

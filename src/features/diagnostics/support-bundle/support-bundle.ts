@@ -21,10 +21,11 @@ import {
 } from "./bundle-file.ts";
 import { isShortSecret, createRedactor } from "./redact.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { listAllNodes, type ResolvedTopology } from "../../../config/topology.ts";
+import type { ResolvedTopology } from "../../../config/topology.ts";
 import { listLogSources, type LogSource } from "../../../runtimes/shared/logs/log-sources.ts";
 import { collectClusterHostFiles } from "./collect-cluster-hosts.ts";
 import { collectDoctorFiles, collectHistoryFile, collectStatusFiles } from "./collect-cluster.ts";
+import { listExpectedNodes } from "../../../cluster/expectations.ts";
 import { collectLogFile } from "./collect-logs.ts";
 import {
   collectCertificatesFile,
@@ -181,8 +182,7 @@ async function collectFromNodes(
   const { snapshot, ...statusFiles } = await collectStatusFiles(ctx);
   signal.throwIfAborted();
   ctx.report("querying nodes and Sentinels");
-  // The Sentinels of a standby are stopped, or monitor nothing.
-  const nodes = snapshot.standby === undefined ? listAllNodes(ctx.topology) : ctx.topology.redis.nodes;
+  const nodes = listExpectedNodes(ctx.topology, snapshot);
   const nodeFiles = await Promise.all([
     ...nodes.map((node) => collectNodeDiagnosticFiles(ctx, node, secrets)),
     ...nodes.map((node) => collectLiveConfigFile(ctx, node, secrets)),
