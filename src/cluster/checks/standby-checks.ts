@@ -190,3 +190,20 @@ export function describeCompleteness(progress: StandbyProgress | null): string {
     ? "it has no data of the source yet"
     : `it is complete up to ${formatUtcTime(progress.completeUntil)}`;
 }
+
+/** Lists the reasons why the remaining data nodes of a standby cannot stand in for the others. */
+export function listMissingCopies(
+  { phase, progress }: StandbyStatus,
+  kept: readonly RedisStatus[],
+  now: number,
+): string[] {
+  if (phase !== "following" || progress?.archive == null || !isReportCurrent(progress, now))
+    return ["the standby is not following its source, so it is unknown which nodes have its data"];
+  if (kept.length === 0) return ["no other data node would remain"];
+  const oldest = (progress.completeUntil ?? 0) - getSilenceLimitMs(progress.archive);
+  return kept
+    .filter(
+      ({ node, state }) => state !== "up" || (progress.positions[node]?.completeUntil ?? -Infinity) < oldest,
+    )
+    .map(({ node }) => `${node} has no current copy of the standby's data`);
+}

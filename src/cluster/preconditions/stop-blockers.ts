@@ -5,7 +5,7 @@ import { checkNoReplicaDiverged } from "../failover/divergence.ts";
 import { describeFailoverPause } from "../failover/failover-pause.ts";
 import { findFailoverBlocker, getRequiredFailoverVotes } from "../failover/failover-readiness.ts";
 import type { Snapshot } from "../snapshot.ts";
-import { getSilenceLimitMs, isReportCurrent, type StandbyStatus } from "../standby/standby-status.ts";
+import { listMissingCopies } from "../checks/standby-checks.ts";
 
 /** Returns the nodes and Sentinels that each name stands for: a node for itself, and a host for those that it runs. */
 export function mapStopTargets(topology: Topology, { hostByNode }: Snapshot): Map<string, NodeId[]> {
@@ -56,21 +56,4 @@ export function listStopBlockers(topology: Topology, snapshot: Snapshot, ids: re
       `the master would have fewer replicas than min-replicas-to-write (${minReplicas}), and refuse writes`,
     checkNoReplicaDiverged({ ...snapshot, ...rest })?.reason,
   ].filter((blocker) => typeof blocker === "string");
-}
-
-/** Lists the reasons why the remaining data nodes of a standby cannot stand in for the others. */
-function listMissingCopies(
-  { phase, progress }: StandbyStatus,
-  kept: Snapshot["nodes"],
-  now: number,
-): string[] {
-  if (phase !== "following" || progress?.archive == null || !isReportCurrent(progress, now))
-    return ["the standby is not following its source, so it is unknown which nodes have its data"];
-  if (kept.length === 0) return ["no other data node would remain"];
-  const oldest = (progress.completeUntil ?? 0) - getSilenceLimitMs(progress.archive);
-  return kept
-    .filter(
-      ({ node, state }) => state !== "up" || (progress.positions[node]?.completeUntil ?? -Infinity) < oldest,
-    )
-    .map(({ node }) => `${node} has no current copy of the standby's data`);
 }
