@@ -7,7 +7,7 @@ import {
 import { evaluateFindings } from "../evaluate-findings.ts";
 import { toStatusJson } from "./status-json.ts";
 
-const getGoldenPath = (name: string) => new URL(`../../test/golden/${name}`, import.meta.url).pathname;
+const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}`, import.meta.url).pathname;
 
 function buildStatusJson(builder: ReturnType<typeof createClusterBuilder>) {
   const { topology, snapshot } = builder;
