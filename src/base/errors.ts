@@ -118,6 +118,8 @@ export function describeError(error: unknown): string {
 /** Like `describeError`, but keeps the remedies inside the messages as data, for `formatAdvice`. */
 export function describeErrorAsAdvice(error: unknown): Advice {
   if (!(error instanceof Error)) return toSingleLine(String(error));
+  // If the cleanup of a `using` declaration fails too, report its error, as a `finally` block would.
+  if (error instanceof SuppressedError) return describeErrorAsAdvice(error.error);
   const text = error.message || error.name;
   const message = error instanceof VedetteError ? (error.messageParts ?? text) : toSingleLine(text);
   if (error.cause === undefined) return message;
@@ -140,6 +142,7 @@ export function findErrorInChain<T>(error: unknown, type: abstract new (...args:
 /** Returns the `code` of a Node.js system error (`ENOENT`, `ECONNREFUSED`, …), or null. It is never an `ErrorCode`. */
 export function getErrorCode(error: unknown): string | null {
   if (error instanceof VedetteError) return error.systemCode;
+  if (error instanceof SuppressedError) return getErrorCode(error.error);
   if (typeof error !== "object" || error === null || !("code" in error)) return null;
   return typeof error.code === "string" ? error.code : null;
 }

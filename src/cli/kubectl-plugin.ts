@@ -1,5 +1,5 @@
 import { Command, CommanderError } from "commander";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
@@ -89,20 +89,16 @@ async function withClusterConfigFile(
       next: advise`run ${vedette`up`} in the directory that contains the original file`,
     });
   assertDeployedConfigValid(name, text);
-  const dir = mkdtempSync(join(tmpdir(), "kubectl-vedette-"));
-  try {
-    const file = join(dir, TOPOLOGY_FILE);
-    const original = overrideKubeContext(text, selector);
-    writeFileSync(file, original);
-    const code = await runCommand(file);
-    if (readFileSync(file, "utf8") !== original)
-      io.log(
-        `also update images.redis in the original vedette.yaml of ${name}; otherwise the next ${renderAdvice(vedette`up`)} reverts this change`,
-      );
-    return code;
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
-  }
+  using dir = mkdtempDisposableSync(join(tmpdir(), "kubectl-vedette-"));
+  const file = join(dir.path, TOPOLOGY_FILE);
+  const original = overrideKubeContext(text, selector);
+  writeFileSync(file, original);
+  const code = await runCommand(file);
+  if (readFileSync(file, "utf8") !== original)
+    io.log(
+      `also update images.redis in the original vedette.yaml of ${name}; otherwise the next ${renderAdvice(vedette`up`)} reverts this change`,
+    );
+  return code;
 }
 
 /**

@@ -16,14 +16,10 @@ export async function runRdbCheck(
   const [dir, name] = [dirname(rdb), basename(rdb)];
   const binary = await binaries.resolve("redis-check-rdb", { dir });
   if (binaries.openWorkspace === undefined) return runBinary(activity, binary, [rdb], { signal });
-  const workspace = await binaries.openWorkspace({ holdsData: true, signal });
-  try {
-    await workspace.upload(dir, name);
-    const result = await workspace.run([binary.path, ...binary.args, `./${name}`]);
-    return requireSuccessfulExit(activity, binary.path, result);
-  } finally {
-    await workspace.close();
-  }
+  await using workspace = await binaries.openWorkspace({ holdsData: true, signal });
+  await workspace.upload(dir, name);
+  const result = await workspace.run([binary.path, ...binary.args, `./${name}`]);
+  return requireSuccessfulExit(activity, binary.path, result);
 }
 
 /** What `redis-check-rdb` reports about a valid file. */

@@ -50,7 +50,7 @@ export interface ConnectOptions extends ConnectionTarget {
  * It has no retries, no offline queue and no ready check, because an operations tool must see the first
  * failure of the node that it queried.
  */
-export interface RedisConnection {
+export interface RedisConnection extends Disposable {
   readonly host: string;
   readonly port: number;
   /** Returns the certificate chain that the peer presented during the handshake. Null without TLS, or once closed. */
@@ -182,12 +182,8 @@ export async function withConnection<T>(
   use: (redis: RedisConnection) => Promise<T>,
   open = connect,
 ): Promise<T> {
-  const redis = await open(options);
-  try {
-    return await use(redis);
-  } finally {
-    redis.close();
-  }
+  using redis = await open(options);
+  return await use(redis);
 }
 
 /**
@@ -351,6 +347,10 @@ class IoredisConnection implements RedisConnection {
 
   close(): void {
     if (this.redis.status !== "end") this.redis.disconnect();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 
   abort(): void {

@@ -286,19 +286,15 @@ async function assertAdoptable(
   );
   // An interrupted adoption has passed this check, and a refusal now could leave the Sentinels stopped.
   if (recorded !== null) return { ...inspection, replicas, ca, login, preflight: null };
-  const redis = await connectToExternalServer(server, login);
-  try {
-    const report = await preflightAdoption(ctx, snapshot, redis, request.accept ?? [], () =>
-      tryLoading(login, bytes),
-    );
-    const preflight = { ...report, ...(tls && { tls: tls.report }) };
-    // A user that has the name of one of the cluster's users can be neither declared nor accepted, so that refusal comes first.
-    await planExternalAclGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
-    assertPreflightPassed(activity, preflight);
-    return { ...inspection, replicas, ca, login, preflight };
-  } finally {
-    redis.close();
-  }
+  using redis = await connectToExternalServer(server, login);
+  const report = await preflightAdoption(ctx, snapshot, redis, request.accept ?? [], () =>
+    tryLoading(login, bytes),
+  );
+  const preflight = { ...report, ...(tls && { tls: tls.report }) };
+  // A user that has the name of one of the cluster's users can be neither declared nor accepted, so that refusal comes first.
+  await planExternalAclGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
+  assertPreflightPassed(activity, preflight);
+  return { ...inspection, replicas, ca, login, preflight };
 }
 
 async function startAdoption(

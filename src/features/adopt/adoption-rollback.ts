@@ -357,24 +357,20 @@ async function moveMasterToOldServer(
  * @returns a message if its configuration file could not be rewritten
  */
 async function promoteOldServer(ctx: Context, externalMaster: ExternalMaster): Promise<string[]> {
-  const redis = await connectWithClusterCredentials(ctx, externalMaster);
-  try {
-    await assertNoRejectedWrites(ctx, externalMaster);
-    await redis.call("REPLICAOF", "NO", "ONE");
-    // The Sentinels have written `replicaof` into its file. With that line a restart would discard all later writes.
-    const problems = await rewriteConfigFile(redis).then(
-      () => [],
-      (error: unknown) => [describeUnsavedConfig(externalMaster, error)],
-    );
-    await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, {
-      ...externalMaster,
-      isRollingBack: false,
-      isPromoting: false,
-    });
-    return problems;
-  } finally {
-    redis.close();
-  }
+  using redis = await connectWithClusterCredentials(ctx, externalMaster);
+  await assertNoRejectedWrites(ctx, externalMaster);
+  await redis.call("REPLICAOF", "NO", "ONE");
+  // The Sentinels have written `replicaof` into its file. With that line a restart would discard all later writes.
+  const problems = await rewriteConfigFile(redis).then(
+    () => [],
+    (error: unknown) => [describeUnsavedConfig(externalMaster, error)],
+  );
+  await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, {
+    ...externalMaster,
+    isRollingBack: false,
+    isPromoting: false,
+  });
+  return problems;
 }
 
 /** Pauses writes on the master `node`. Resumes them and throws unless the old server reaches the same data. */

@@ -152,22 +152,18 @@ export async function checkSourceRequirements(
   connect: () => Promise<RedisConnection>,
   user: string | null,
 ): Promise<OperationRefusal | null> {
-  const redis = await connect();
-  try {
-    const loginCommands = listLoginCommands(topology);
-    const all = [...new Set([...loginCommands, ...listClusterCommands(topology)])];
-    const { disabled, denied } = await findUnavailableCommands(await connect(), all);
-    // Without ACL users the cluster authenticates as `default`. Any other user is checked once it has been granted.
-    const isClusterUser = topology.security.auth !== "acl" && (user ?? "default") === "default";
-    const isNeeded = (name: string) => isClusterUser || ["MULTI", "EXEC", ...loginCommands].includes(name);
-    return (
-      (await checkSourceVersion(redis)) ??
-      checkCommandsAvailable(redis, user, { disabled, denied: denied.filter(isNeeded) }) ??
-      (await checkReplicationTransport(topology, redis))
-    );
-  } finally {
-    redis.close();
-  }
+  using redis = await connect();
+  const loginCommands = listLoginCommands(topology);
+  const all = [...new Set([...loginCommands, ...listClusterCommands(topology)])];
+  const { disabled, denied } = await findUnavailableCommands(await connect(), all);
+  // Without ACL users the cluster authenticates as `default`. Any other user is checked once it has been granted.
+  const isClusterUser = topology.security.auth !== "acl" && (user ?? "default") === "default";
+  const isNeeded = (name: string) => isClusterUser || ["MULTI", "EXEC", ...loginCommands].includes(name);
+  return (
+    (await checkSourceVersion(redis)) ??
+    checkCommandsAvailable(redis, user, { disabled, denied: denied.filter(isNeeded) }) ??
+    (await checkReplicationTransport(topology, redis))
+  );
 }
 
 async function checkSourceVersion(redis: RedisConnection): Promise<OperationRefusal | null> {

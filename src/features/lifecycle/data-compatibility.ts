@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createRefusalError, describeError } from "../../base/errors.ts";
@@ -94,19 +94,15 @@ async function probeRdbSupport(
   ctx: Context,
   formats: readonly string[],
 ): Promise<{ reader: LoadableDataFormats; isConclusive: boolean }> {
-  const dir = await mkdtemp(join(tmpdir(), "vedette-read-"));
-  try {
-    const results = new Map<string, boolean | null>();
-    for (const format of formats) results.set(format, await canReadRdbFormat(ctx, dir, format));
-    const refuses = new Set(formats.filter((format) => results.get(format) === false));
-    const { version } = await detectInstalledServerBuild(ctx, "checking the data format");
-    return {
-      reader: { version, unsupportedFormats: refuses },
-      isConclusive: ![...results.values()].includes(null),
-    };
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+  await using dir = await mkdtempDisposable(join(tmpdir(), "vedette-read-"));
+  const results = new Map<string, boolean | null>();
+  for (const format of formats) results.set(format, await canReadRdbFormat(ctx, dir.path, format));
+  const refuses = new Set(formats.filter((format) => results.get(format) === false));
+  const { version } = await detectInstalledServerBuild(ctx, "checking the data format");
+  return {
+    reader: { version, unsupportedFormats: refuses },
+    isConclusive: ![...results.values()].includes(null),
+  };
 }
 
 /**

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { chmod, mkdtemp, rename, rm } from "node:fs/promises";
+import { chmod, mkdtempDisposable, rename } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { UsageError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/units.ts";
@@ -30,17 +30,15 @@ export async function runBackupDownloadCommand({
   const identities = readAgeIdentities(ctx.topology, options.identity ?? null);
   const signal = createInterruptAbortSignal(io, action);
   // The file gets its name only when it is complete.
-  const dir = await mkdtemp(join(dirname(file), ".vedette-download-")).catch((cause: unknown) => {
-    throw new UsageError(`writing ${file}`, { cause, next: "specify a file in a writable directory" });
-  });
-  try {
-    const partial = join(dir, "dump.rdb");
-    await fetchRdb({ store: repository.store, manifest, identities, action, signal }, partial);
-    await chmod(partial, 0o600);
-    await rename(partial, file);
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+  await using dir = await mkdtempDisposable(join(dirname(file), ".vedette-download-")).catch(
+    (cause: unknown) => {
+      throw new UsageError(`writing ${file}`, { cause, next: "specify a file in a writable directory" });
+    },
+  );
+  const partial = join(dir.path, "dump.rdb");
+  await fetchRdb({ store: repository.store, manifest, identities, action, signal }, partial);
+  await chmod(partial, 0o600);
+  await rename(partial, file);
   ignoreFileInGit(file);
   io.out(`wrote ${manifest.id} to ${file} (${formatBytes(manifest.rdb.bytes)}, not encrypted)`);
   return 0;

@@ -50,6 +50,10 @@ export async function openServerWorkspace(
     else if (stats?.isDirectory() === true)
       for (const entry of readdirSync(path)) await upload(dir, join(name, entry));
   };
+  const close = async (): Promise<void> => {
+    await workspaces.close(id).catch(() => {});
+    disconnect();
+  };
   return {
     upload,
     download: async (dir, name) => writeStreamToFile(await workspaces.read(id, name), join(dir, name)),
@@ -64,9 +68,7 @@ export async function openServerWorkspace(
       connection.signal.throwIfAborted();
       await once(server.listen({ path, signal: connection.signal }), "listening");
     },
-    async close() {
-      await workspaces.close(id).catch(() => {});
-      disconnect();
-    },
+    close,
+    [Symbol.asyncDispose]: close,
   };
 }

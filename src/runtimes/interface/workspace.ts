@@ -12,7 +12,7 @@ export interface ProgramResult {
  * A temporary directory of the server user, in which programs run as that user. Its programs are killed and its files
  * deleted when it is closed, or when this process exits. Names are relative to it, and all that it returns is untrusted.
  */
-export interface Workspace {
+export interface Workspace extends AsyncDisposable {
   /** Copies the file or directory `name` from a local directory. Does nothing if it is missing. */
   upload(dir: string, name: string): Promise<void>;
   /** Replaces the file `name` in a local directory with the workspace's file. */

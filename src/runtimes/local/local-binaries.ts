@@ -262,21 +262,17 @@ async function runScriptInWorkspace(
   args: readonly string[],
   dir: string,
 ): Promise<string> {
-  const workspace = await openWorkspace({ holdsData: false });
-  try {
-    await workspace.upload(dirname(dir), basename(dir));
-    const { code, stdout, stderr } = await workspace.run([
-      "/bin/sh",
-      "-c",
-      'exec sh "$@" "$PWD/$0" </dev/null',
-      basename(dir),
-      ...args,
-    ]);
-    if (code === 0) return stdout;
-    throw createScriptError(code, stderr);
-  } finally {
-    await workspace.close();
-  }
+  await using workspace = await openWorkspace({ holdsData: false });
+  await workspace.upload(dirname(dir), basename(dir));
+  const { code, stdout, stderr } = await workspace.run([
+    "/bin/sh",
+    "-c",
+    'exec sh "$@" "$PWD/$0" </dev/null',
+    basename(dir),
+    ...args,
+  ]);
+  if (code === 0) return stdout;
+  throw createScriptError(code, stderr);
 }
 
 function createScriptError(code: unknown, errorOutput: string): VedetteError {

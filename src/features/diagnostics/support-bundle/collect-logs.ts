@@ -83,17 +83,13 @@ async function readFileTail(
 ): Promise<(LogTail & { modifiedAt: number }) | null> {
   try {
     const { size, mtimeMs } = await stat(file);
-    const handle = await open(file, "r");
-    try {
-      const offset = Math.max(0, size - maxBytes);
-      const { buffer, bytesRead } = await handle.read(Buffer.alloc(size - offset), 0, size - offset, offset);
-      const bytes = buffer.subarray(0, bytesRead);
-      // Drop a partial first line: it could contain part of a secret, which redaction would not recognize.
-      const completeLines = offset === 0 ? bytes : bytes.subarray(bytes.indexOf(10) + 1 || bytes.length);
-      return { bytes: completeLines, isTruncated: offset > 0, modifiedAt: mtimeMs };
-    } finally {
-      await handle.close();
-    }
+    await using handle = await open(file, "r");
+    const offset = Math.max(0, size - maxBytes);
+    const { buffer, bytesRead } = await handle.read(Buffer.alloc(size - offset), 0, size - offset, offset);
+    const bytes = buffer.subarray(0, bytesRead);
+    // Drop a partial first line: it could contain part of a secret, which redaction would not recognize.
+    const completeLines = offset === 0 ? bytes : bytes.subarray(bytes.indexOf(10) + 1 || bytes.length);
+    return { bytes: completeLines, isTruncated: offset > 0, modifiedAt: mtimeMs };
   } catch (error) {
     if (getErrorCode(error) === "ENOENT") return null;
     throw error;

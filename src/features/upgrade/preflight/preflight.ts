@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
@@ -139,9 +139,9 @@ export async function preflightUpgrade(
 
 /** Starts the installed server without data or a port, to read the node's settings with that release's defaults. */
 async function inspectNextStart(ctx: Context, node: RedisNode): Promise<PreflightServerProfile> {
-  const dir = await mkdtemp(join(tmpdir(), "vedette-preflight-"));
+  await using dir = await mkdtempDisposable(join(tmpdir(), "vedette-preflight-"));
   const options = {
-    rdb: join(dir, "empty.rdb"),
+    rdb: join(dir.path, "empty.rdb"),
     databases: getDatabaseCount(node),
     settings: [
       ...selectDataLoadingSettings(node.directives),
@@ -150,23 +150,19 @@ async function inspectNextStart(ctx: Context, node: RedisNode): Promise<Prefligh
     action: "reading the settings of the new server",
     signal: AbortSignal.timeout(stretchTimeout(TARGET_START_TIMEOUT_MS)),
   };
-  try {
-    const facts = await withScratchServer(ctx, options, inspectServer);
-    // The temporary server overrides the following settings, so they come from the topology.
-    const settings = new Map(facts.settings);
-    settings.set("maxmemory", String(getMaxMemory(node)));
-    settings.set("appendonly", getDirectiveValue(node, "appendonly")?.toLowerCase() ?? "no");
-    settings.set(
-      "replica-serve-stale-data",
-      getDirectiveValue(node, "replica-serve-stale-data")?.toLowerCase() ?? "yes",
-    );
-    const save = node.directives.filter(({ name }) => name === "save").flatMap(({ args }) => args);
-    if (save.length === 0) settings.delete("save");
-    else settings.set("save", save.join(" "));
-    return { ...facts, settings };
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+  const facts = await withScratchServer(ctx, options, inspectServer);
+  // The temporary server overrides the following settings, so they come from the topology.
+  const settings = new Map(facts.settings);
+  settings.set("maxmemory", String(getMaxMemory(node)));
+  settings.set("appendonly", getDirectiveValue(node, "appendonly")?.toLowerCase() ?? "no");
+  settings.set(
+    "replica-serve-stale-data",
+    getDirectiveValue(node, "replica-serve-stale-data")?.toLowerCase() ?? "yes",
+  );
+  const save = node.directives.filter(({ name }) => name === "save").flatMap(({ args }) => args);
+  if (save.length === 0) settings.delete("save");
+  else settings.set("save", save.join(" "));
+  return { ...facts, settings };
 }
 
 async function inspectSource(

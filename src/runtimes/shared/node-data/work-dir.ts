@@ -1,5 +1,5 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { lstat, mkdir, mkdtemp, readdir, rm, stat } from "node:fs/promises";
+import { lstat, mkdir, mkdtemp, mkdtempDisposable, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Topology } from "../../../config/topology.ts";
@@ -38,12 +38,8 @@ export async function withUnlockedTempDir<T>(
 ): Promise<T> {
   const root = existsSync(stateDir) ? stateDir : tmpdir();
   await deleteAbandonedDryRuns(root);
-  const dir = await mkdtemp(join(root, `vedette-dry-run-${process.pid}-`));
-  try {
-    return await work(dir);
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+  await using dir = await mkdtempDisposable(join(root, `vedette-dry-run-${process.pid}-`));
+  return await work(dir.path);
 }
 
 /** Creates a private temporary directory that is deleted when this process exits. */
