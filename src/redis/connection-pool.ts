@@ -51,8 +51,7 @@ export class ConnectionPool {
     open = connectOrResume,
   ): Promise<{ connection: RedisConnection; reused: boolean }> {
     const key = getKey(options);
-    const backoff = this.backoffs.get(key) ?? new ReconnectBackoff();
-    this.backoffs.set(key, backoff);
+    const backoff = this.backoffs.getOrInsertComputed(key, () => new ReconnectBackoff());
     const overdue = this.entries.get(key)?.overdue;
     const now = performance.now();
     if (overdue && now - overdue.since < backoff.getWaitMs(now)) await waitForReply(overdue, options);

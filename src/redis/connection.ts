@@ -126,10 +126,8 @@ const PLAINTEXT = {};
 function getLateAttempts(options: ConnectOptions): LateAttempts<IoredisConnection> {
   const { tls, host, port, via, path, username, password, trustedUids } = options;
   const key = JSON.stringify([host, port, via, path, username, password, trustedUids]);
-  const byKey = lateAttempts.get(tls ?? PLAINTEXT) ?? new Map<string, LateAttempts<IoredisConnection>>();
-  const attempts = byKey.get(key) ?? new LateAttempts();
-  lateAttempts.set(tls ?? PLAINTEXT, byKey.set(key, attempts));
-  return attempts;
+  const byKey = lateAttempts.getOrInsertComputed(tls ?? PLAINTEXT, () => new Map());
+  return byKey.getOrInsertComputed(key, () => new LateAttempts());
 }
 
 async function openConnection(

@@ -22,9 +22,7 @@ export function parseInfo(text: string): ParsedInfo {
     }
     const colon = line.indexOf(":");
     if (colon <= 0) continue;
-    const fields = info.get(section) ?? new Map<string, string>();
-    fields.set(line.slice(0, colon), line.slice(colon + 1));
-    info.set(section, fields);
+    info.getOrInsertComputed(section, () => new Map()).set(line.slice(0, colon), line.slice(colon + 1));
   }
   return info;
 }

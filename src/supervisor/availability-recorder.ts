@@ -88,10 +88,7 @@ export class AvailabilityRecorder {
   }
 
   private getTracker(check: RecordedCheck, node: string | null): AnswerTracker {
-    const key = `${check} ${node}`;
-    const tracker = this.trackers.get(key) ?? new AnswerTracker(check, node);
-    this.trackers.set(key, tracker);
-    return tracker;
+    return this.trackers.getOrInsertComputed(`${check} ${node}`, () => new AnswerTracker(check, node));
   }
 }
 

@@ -32,7 +32,7 @@ export function describeSimultaneousReboots(hosts: readonly HostRebootTime[]): s
     // `now` and `+MINUTES` follow the upgrade, which apt starts between 6:00 and 7:00.
     const hour = /^(\d\d?):\d\d$/.exec(facts.automaticRebootTime)?.[1];
     const time = hour === undefined ? "after an upgrade" : `in the hour after ${Number(hour)}:00`;
-    namesByTime.set(time, [...(namesByTime.get(time) ?? []), name]);
+    namesByTime.getOrInsert(time, []).push(name);
   }
   return [...namesByTime]
     .filter(([, names]) => names.length > 1)

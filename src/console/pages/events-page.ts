@@ -184,18 +184,14 @@ export function renderEventList(
   maxRows: number,
   moreUrl: string | null,
 ): Html {
-  const days = new Map<string, Html[]>();
-  for (const entry of entries.slice(0, maxRows)) {
-    const day = formatDayHeading(entry.time);
-    days.set(day, [...(days.get(day) ?? []), renderEventRow(topology, entry)]);
-  }
+  const days = Map.groupBy(entries.slice(0, maxRows), ({ time }) => formatDayHeading(time));
   const groups = [...days].map(
-    ([day, rows]) =>
+    ([day, dayEntries]) =>
       html`<tbody data-key="${day}">
         <tr>
           <th colspan="4" scope="rowgroup">${day}</th>
         </tr>
-        ${rows}
+        ${dayEntries.map((entry) => renderEventRow(topology, entry))}
       </tbody>`,
   );
   const omittedCount = entries.length - maxRows;

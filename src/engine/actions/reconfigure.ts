@@ -148,8 +148,7 @@ export function formatConfigChangeResults(results: readonly ConfigChangeResult[]
   const groups = new Map<string, { nodes: NodeId[]; change: ConfChange; restartReason: string | null }>();
   for (const { node, change, restartReason } of results) {
     const key = `${formatChange(change)}\n${restartReason}`;
-    const group = groups.get(key) ?? { nodes: [], change, restartReason };
-    groups.set(key, { ...group, nodes: [...group.nodes, node] });
+    groups.getOrInsert(key, { nodes: [], change, restartReason }).nodes.push(node);
   }
   return [...groups.values()].map(({ nodes, change, restartReason }) => {
     const [first = "", ...others] = nodes;

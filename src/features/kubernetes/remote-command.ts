@@ -60,11 +60,10 @@ export async function serveConsoleViaPortForward(invocation: WorkstationInvocati
   );
   // The console prints its URL once it has the port. The browser never opens text that the pod has chosen.
   const url = `http://127.0.0.1:${Number(port)}`;
-  let onListening = () => {};
-  const listening = new Promise<boolean>((resolve) => (onListening = () => resolve(true)));
+  const listening = Promise.withResolvers<boolean>();
   const failures: ExecFailure[] = [];
   const serving = kubectl.runUntilAborted(activity, command, controller.signal, {
-    onStdout: () => onListening(),
+    onStdout: () => listening.resolve(true),
     onStderr: (line) => {
       const failure = parseExecFailure(line);
       if (failure === null) io.log(line);
@@ -73,7 +72,7 @@ export async function serveConsoleViaPortForward(invocation: WorkstationInvocati
   });
   // Start the port forward only once the console listens. kubectl exits on the first connection
   // that the pod refuses, such as one from a browser tab that is still open.
-  const forwarding = Promise.race([listening, serving]).then(async (isListening) => {
+  const forwarding = Promise.race([listening.promise, serving]).then(async (isListening) => {
     if (isListening !== true || controller.signal.aborted) return;
     const onLine = (output: string) => {
       if (!output.startsWith("Forwarding from 127.0.0.1")) return;

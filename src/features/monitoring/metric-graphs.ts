@@ -229,9 +229,7 @@ export class InMemoryMetrics {
         const { role, node: id } = node.status;
         for (const [suffix, value] of Object.entries(extractValues(node, role === "master"))) {
           const name = title === KEY_COUNT_TITLE ? suffix : suffix === "" ? id : `${id} ${suffix}`;
-          const series = seriesByName.get(name) ?? { name, points: [] };
-          seriesByName.set(name, series);
-          series.points.push([at, value ?? NaN]);
+          seriesByName.getOrInsert(name, { name, points: [] }).points.push([at, value ?? NaN]);
         }
       }
     }

@@ -67,7 +67,7 @@ function groupByDirective(text: string): Map<string, string[]> {
   const groups = new Map<string, string[]>();
   for (const line of text.split("\n")) {
     const name = parseDirectiveName(line);
-    if (name !== null) groups.set(name, [...(groups.get(name) ?? []), line.trim()]);
+    if (name !== null) groups.getOrInsert(name, []).push(line.trim());
     const [, master, quorum] = MONITOR_LINE.exec(line.trim()) ?? [];
     if (master !== undefined) groups.set(QUORUM, [`${QUORUM} ${master} ${quorum}`]);
   }

@@ -111,7 +111,7 @@ function mergeEqualReasons(lines: readonly string[]): string[] {
   const names = new Map<string, string[]>();
   for (const line of lines) {
     const [name = "", reason = ""] = line.split(/: (.*)/s);
-    names.set(reason, [...(names.get(reason) ?? []), name]);
+    names.getOrInsert(reason, []).push(name);
   }
   return [...names].map(([reason, affected]) => `${affected.join(", ")}: ${reason}`);
 }

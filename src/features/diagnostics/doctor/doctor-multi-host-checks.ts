@@ -30,12 +30,13 @@ export function checkEachHost(
     const finding = check({ ...ctx, nodes, diagnostics: { ...ctx.diagnostics, host } });
     return finding === null ? [] : { name: host.name, finding };
   });
-  const groups = groupBy(
+  const groups = Map.groupBy(
     results,
     ({ finding }) => `${finding.severity} ${finding.message} ${finding.action}`,
   );
-  return [...groups.values()].map((group) => {
-    const [{ finding }] = group;
+  return [...groups.values()].flatMap((group) => {
+    const finding = group[0]?.finding;
+    if (finding === undefined) return [];
     const names = group.map(({ name }) => name);
     return {
       ...finding,
@@ -50,7 +51,7 @@ function checkHostsMatch(
   difference: string,
   getValue: (host: InspectedHost) => string,
 ): DoctorFinding | null {
-  const groups = [...groupBy(hosts, getValue)];
+  const groups = [...Map.groupBy(hosts, getValue)];
   if (groups.length < 2) return null;
   const values = groups.map(
     ([value, group]) => `${value} on ${formatHostNames(group.map(({ name }) => name))}`,
@@ -71,14 +72,4 @@ function checkStartsAtBoot(
     message: `${target} is ${bootState} on host ${name}`,
     action: advise`on host ${name}, run ${bootState === "masked" ? shell`sudo systemctl unmask ${target} && sudo systemctl enable ${target}` : shell`sudo systemctl enable ${target}`}`,
   });
-}
-
-function groupBy<T>(items: readonly T[], getKey: (item: T) => string): Map<string, [T, ...T[]]> {
-  const groups = new Map<string, [T, ...T[]]>();
-  for (const item of items) {
-    const group = groups.get(getKey(item));
-    if (group === undefined) groups.set(getKey(item), [item]);
-    else group.push(item);
-  }
-  return groups;
 }

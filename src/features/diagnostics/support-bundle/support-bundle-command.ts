@@ -97,11 +97,8 @@ function renderSection(title: string, lines: readonly string[]): string[] {
  * for the same reason.
  */
 function groupByReason(missing: readonly MissingSupportBundleFile[]): string[] {
-  const partsByReason = new Map<string, string[]>();
-  for (const { path, reason } of missing)
-    partsByReason.set(reason, [...(partsByReason.get(reason) ?? []), path]);
-  return [...partsByReason].map(([reason, parts]) => {
-    const [first = "", ...others] = parts;
+  return [...Map.groupBy(missing, ({ reason }) => reason)].map(([reason, parts]) => {
+    const [first = "", ...others] = parts.map(({ path }) => path);
     return escapeControlChars(`${first}${others.length > 0 ? ` and ${others.length} more` : ""}: ${reason}`);
   });
 }

@@ -170,9 +170,7 @@ function parseGroups(list: string, traffic = new TrafficSample()): Group[] {
       user: escapeName(user),
       host: address.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1"),
     };
-    const key = JSON.stringify(identity);
-    const group = groups.get(key) ?? { ...identity, connections: [] };
-    groups.set(key, group);
+    const group = groups.getOrInsert(JSON.stringify(identity), { ...identity, connections: [] });
     const read = (field: string) => Number(fields[field] ?? 0);
     group.connections.push({
       address,

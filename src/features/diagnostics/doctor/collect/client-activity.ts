@@ -216,8 +216,7 @@ export async function summarizeSlowCommands(ctx: Context): Promise<RecentSlowCom
       for (const { time, ms, command } of parseSlowCommands(response.replies[0])) {
         if (time < clock.now() - HOUR_MS) continue;
         const key = `${node.id} ${command}`;
-        const sum = sums.get(key) ?? { node: node.id, command, count: 0, totalMs: 0, longestMs: 0 };
-        sums.set(key, sum);
+        const sum = sums.getOrInsert(key, { node: node.id, command, count: 0, totalMs: 0, longestMs: 0 });
         sum.count += 1;
         sum.totalMs += ms;
         sum.longestMs = Math.max(sum.longestMs, ms);
