@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import { createClearScreenSequence, createColors, sanitizeOutput } from "./colors.ts";
+import { canUseColors, createClearScreenSequence, createColors, sanitizeOutput } from "./colors.ts";
 import { alignRight, renderTable } from "./table.ts";
 import { escapeControlChars } from "../base/untrusted-names.ts";
 
@@ -66,4 +66,14 @@ it("aligns table columns that contain colors and double-width characters", () =>
     stripVTControlCharacters(line),
   );
   expect(lines).toEqual(["K       N  NOTE", "a       1  x", "你好  200"]);
+});
+
+it.each([
+  [{}, true],
+  [{ TERM: "dumb" }, false],
+  [{ TERM: "dumb", FORCE_COLOR: "1" }, true],
+  [{ NO_COLOR: "" }, true],
+  [{ NO_COLOR: "1", FORCE_COLOR: "1" }, false],
+])("with the environment %j, allows colors: %s", (env, expected) => {
+  expect(canUseColors(env)).toBe(expected);
 });

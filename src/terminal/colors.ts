@@ -70,6 +70,15 @@ const ANSI_CODES = {
 export type Colors = Record<keyof typeof ANSI_CODES, Colorize>;
 
 /**
+ * Returns true if the environment allows colors. The caller checks that the output goes to a terminal.
+ *
+ * `hasColors()` of Node.js would disable colors for an unknown `TERM` or `CI`, and let `FORCE_COLOR` override `NO_COLOR`.
+ */
+export function canUseColors({ NO_COLOR, FORCE_COLOR, CI, TERM }: NodeJS.ProcessEnv): boolean {
+  return !NO_COLOR && Boolean(FORCE_COLOR || CI || TERM !== "dumb");
+}
+
+/**
  * Creates the color functions, which return text unchanged if color is disabled. The caller decides, based on
  * the terminal and `NO_COLOR`, so rendering functions never inspect the environment.
  */

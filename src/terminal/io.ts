@@ -1,10 +1,9 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { constants, setPriority, userInfo, type UserInfo } from "node:os";
 import { isatty } from "node:tty";
-import picocolors from "picocolors";
 import { getErrorCode, tryOrNull, UsageError, VedetteError } from "../base/errors.ts";
 import type { ConfirmationPrompt } from "../engine/operation.ts";
-import { createColors, type Colors } from "./colors.ts";
+import { canUseColors, createColors, type Colors } from "./colors.ts";
 import { connectToRelay } from "./relayed-process.ts";
 
 /** The terminal and process functions that a command uses. Tests inject their own implementation. */
@@ -36,9 +35,9 @@ export function createProcessIo(): Io {
   return {
     out: (text) => void process.stdout.write(text.endsWith("\n") ? text : `${text}\n`),
     log: (text) => void process.stderr.write(text.endsWith("\n") ? text : `${text}\n`),
-    colors: createColors(isTerminal(process.stdout) && picocolors.isColorSupported),
-    interactive: isatty(0) && isTerminal(process.stderr),
-    terminal: isTerminal(process.stdout),
+    colors: createColors(isatty(1) && canUseColors(process.env)),
+    interactive: isatty(0) && isatty(2),
+    terminal: isatty(1),
     lowerPriority,
     switchedUser: null,
   };
@@ -51,7 +50,7 @@ function createStartupIo(): Io {
   if (relay === null) return io;
   return {
     ...io,
-    colors: createColors(relay.terminal && picocolors.isColorSupported),
+    colors: createColors(relay.terminal && canUseColors(process.env)),
     interactive: io.interactive || relay.relaysPrompts,
     terminal: relay.terminal,
     switchedUser: relay.uid === null ? null : becomeUser(relay.uid),
@@ -96,14 +95,6 @@ function lowerPriority(): void {
  */
 function listOwnThreadIds(): number[] {
   return process.platform === "linux" ? readdirSync("/proc/self/task").map(Number) : [process.pid];
-}
-
-/**
- * Returns a strict boolean. `isTTY` is undefined for a pipe, which would make picocolors use its own
- * detection and add color whenever `CI` is set.
- */
-function isTerminal(stream: { isTTY?: boolean }): boolean {
-  return stream.isTTY ?? false;
 }
 
 /**

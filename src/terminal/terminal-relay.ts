@@ -4,11 +4,11 @@ import { constants } from "node:os";
 import { Duplex, type Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { isatty } from "node:tty";
-import picocolors from "picocolors";
 import { tryOrNull, VedetteError } from "../base/errors.ts";
 import { tryReadText } from "../base/file-reads.ts";
 import { shellQuote } from "../base/shell-quote.ts";
 import { spawnDetached } from "../runtimes/control-plane/processes/detached-process.ts";
+import { canUseColors } from "./colors.ts";
 import { RAW_MODE_ON, RELAY_ENV, RELAY_FD, type RelaySettings } from "./relayed-process.ts";
 
 // Root's side of a command that runs as another user. That user can control the command, and a process that has root's
@@ -49,7 +49,7 @@ export async function runWithoutOwnTerminal(
     stdio,
     env: {
       ...env,
-      ...(stdout && picocolors.isColorSupported && { FORCE_COLOR: "1" }),
+      ...(stdout && canUseColors(process.env) && { FORCE_COLOR: "1" }),
       SHELL: "/bin/sh", // for `script`
       [RELAY_ENV]: JSON.stringify(settings),
     },
