@@ -1,7 +1,8 @@
-import { closeSync, existsSync, fstatSync, lstatSync, openSync, statSync } from "node:fs";
+import { existsSync, fstatSync, lstatSync, statSync } from "node:fs";
 import { devNull } from "node:os";
 import path from "node:path";
 import { getErrorCode, tryOrNull, UsageError } from "../base/errors.ts";
+import { withOpenFile } from "../base/file-reads.ts";
 import { advise, shell, vedette } from "../base/remedy.ts";
 import { readUserText } from "../base/user-files.ts";
 import { UserTextError } from "../base/user-text.ts";
@@ -119,9 +120,8 @@ function readTopologyFiles(
 ): { checked: TopologyWithProblems; opened: OpenedFile[] } {
   const absolute = path.resolve(cwd, file ?? findDefaultFile(cwd));
   const opened: OpenedFile[] = [];
-  const read = (name: string) => {
-    const fd = openSync(name, "r");
-    try {
+  const read = (name: string) =>
+    withOpenFile(name, (fd) => {
       const stat = fstatSync(fd);
       const role = name === absolute ? "topology" : "other";
       // Ignore the mode of a character device, because reading it does not return what other users wrote. Its
@@ -129,10 +129,7 @@ function readTopologyFiles(
       const mode = stat.isCharacterDevice() ? 0 : stat.mode;
       if (name !== devNull) opened.push({ path: name, uid: stat.uid, mode, role });
       return readUserText(fd, name === absolute ? MAX_CONFIG_BYTES : undefined);
-    } finally {
-      closeSync(fd);
-    }
-  };
+    });
   const text = readConfigFile(absolute, file !== null, read);
   const display = formatDisplayPath(absolute, cwd);
   if (text instanceof UserTextError) {
