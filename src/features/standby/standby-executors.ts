@@ -9,7 +9,8 @@ import type { StepOf } from "../../engine/steps.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import { withArchiveLock } from "../../data/archive/write/archive-run.ts";
-import { pointReplica } from "./standby-nodes.ts";
+import { pointReplica, readNodes } from "./standby-nodes.ts";
+import { isFedReplicationId } from "./replication-id.ts";
 
 /** How long the feeder may be silent during a wait, in ms. It starts only once a node replies. */
 const FEEDER_TIMEOUT_MS = 60_000;
@@ -80,6 +81,16 @@ export async function waitForFeeder(
 export function waitUntilCaughtUp(ctx: Context): Promise<void> {
   const since = ctx.clock.now();
   return waitForFeeder(ctx, ({ at, isCaughtUp, problem }) => at > since && isCaughtUp && problem === null);
+}
+
+/** A large data set takes longer, and `status` then reports the resync. */
+const FIRST_SYNC_TIMEOUT_MS = 20_000;
+
+/** Waits a limited time until the other nodes have copied the fed one. Redis 8 starts a full resync up to a second late. */
+export async function waitForOtherNodes(ctx: Context): Promise<void> {
+  const hasCopied = async (): Promise<boolean> =>
+    (await readNodes(ctx)).every(({ replId, isLoading }) => isFedReplicationId(replId) && !isLoading);
+  await pollUntil(hasCopied, { timeoutMs: FIRST_SYNC_TIMEOUT_MS, intervalMs: 100, stretches: true });
 }
 
 /** Ends the connections of a feeder that has been suspended; see `pointReplica`. */

@@ -15,7 +15,7 @@ import { createReplacementPrompt, planStandbyStart, selectUpMode } from "./plan-
 import { describeConversionLoss } from "./later-writes.ts";
 import { openSourceStore, resolveSourceName } from "./source-archive.ts";
 import { createSourceRefusal, findSourceProblem } from "./source-check.ts";
-import { standbyExecutors, waitUntilCaughtUp } from "./standby-executors.ts";
+import { standbyExecutors, waitUntilCaughtUp, waitForOtherNodes } from "./standby-executors.ts";
 import { withoutEndedPromotion } from "./up-identity.ts";
 
 /** Starts a standby, and first turns the cluster into one if `standby.of` is new. */
@@ -64,7 +64,7 @@ export const standbyUpOperation: typeof upOperation = {
       return [...conversion, ...start];
     });
     // Without the lease, so that `down` and `promote` can run during a long first load.
-    if (request.supervisor) await waitUntilCaughtUp(ctx);
+    if (request.supervisor) await waitUntilCaughtUp(ctx).then(() => waitForOtherNodes(ctx));
     return summarizeUp(ctx, steps, startedAt);
   },
 };

@@ -104,8 +104,15 @@ it("fences a site that returns after a power cut, keeps it fenced, and names its
   await runAt(old, "down");
   expect(await runAt(old, "up", "--dry-run", "--replace-data")).toMatch(/took up to 3 writes after .* lacks/);
   await runAt(old, "up", "--replace-data", "--yes");
-  const { safetyCopies } = JSON.parse(await runAt(old, "backup", "list", "--json"));
-  const copy = safetyCopies.find(({ node }: { node: string }) => node === master).id;
+  // The node's script notices within a few seconds that its files were replaced.
+  const copy = await waitFor(
+    "the old master's safety copy",
+    async (): Promise<string | undefined> =>
+      JSON.parse(await runAt(old, "backup", "list", "--json")).safetyCopies.find(
+        ({ node }: { node: string }) => node === master,
+      )?.id,
+    { timeoutMs: 30_000 },
+  );
   expect(await runAt(old, "restore", copy, "--inspect", "--", "GET", "late:3")).toContain("1");
 
   await runAt(next, "down");
