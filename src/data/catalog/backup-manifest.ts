@@ -4,6 +4,7 @@ import { BackupOrigin } from "../../state/backup-origin.ts";
 import { BACKUP_COMPRESSIONS } from "../../config/settings/backup-settings.ts";
 import { CLUSTER_NAME_PATTERN } from "../../config/names-and-addresses.ts";
 import type { Clock } from "../../base/clock.ts";
+import { parseEncodedName } from "../store/encoding/encoded-name.ts";
 
 /**
  * A count of bytes or keys. Validated because anyone with write access to the store can put any number in a
@@ -179,8 +180,7 @@ const manifestFieldsSchema = z.object({
 });
 /** Rejects a manifest that names another backup's data file, which would otherwise be deleted with it. */
 const backupManifestSchema = manifestFieldsSchema.refine(
-  ({ id, file }) =>
-    file.startsWith(`${id}.rdb`) && /^(?:\.gz)?(?:\.age)?$/.test(file.slice(`${id}.rdb`.length)),
+  ({ id, file }) => parseEncodedName(file).name === `${id}.rdb`,
   "the manifest refers to a file that does not belong to this backup",
 );
 export type BackupManifest = z.infer<typeof backupManifestSchema>;

@@ -3,9 +3,10 @@ import { getErrorCode, listErrorChain, VedetteError } from "../../base/errors.ts
 import type { Advice } from "../../base/remedy.ts";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import type { BackupCompression } from "../../config/settings/backup-settings.ts";
-import { decodeBackupStream, parseEncodingSuffix, WrongAgeKeyError } from "./encoding/backup-encoding.ts";
+import { decodeBackupStream, WrongAgeKeyError } from "./encoding/backup-encoding.ts";
 import { ChecksumStream, computeStreamSha256, pipeWithCleanup } from "./encoding/checksum-stream.ts";
 import { isStoreError, StoreFileMissingError, type BackupStore } from "./backup-store.ts";
+import { parseEncodedName } from "./encoding/encoded-name.ts";
 
 /** A stored file is missing, no longer matches its manifest, or cannot be decoded. */
 export class DamagedBackupError extends VedetteError {}
@@ -92,7 +93,7 @@ class CheckedDownload {
   async open(): Promise<Readable> {
     const { expected, request } = this;
     const source = pipeWithCleanup(await request.store.open(expected.file), this.stored);
-    const encoding = { ...parseEncodingSuffix(expected.file), ...expected };
+    const encoding = { ...parseEncodedName(expected.file), ...expected };
     return pipeWithCleanup(await decodeBackupStream(source, encoding, request.identities), this.plain);
   }
 

@@ -8,7 +8,7 @@ import { queryInfo } from "../../redis/connection.ts";
 import { getStatsInfo } from "../../redis/info.ts";
 import { parseTimestamp } from "../../terminal/time-options.ts";
 import { includeHiddenBackup } from "../../data/catalog/backup-catalog.ts";
-import { decodeBackupStream, parseEncodingSuffix } from "../../data/store/encoding/backup-encoding.ts";
+import { decodeBackupStream } from "../../data/store/encoding/backup-encoding.ts";
 import {
   STREAM_CHUNK_BYTES,
   ChecksumStream,
@@ -33,6 +33,7 @@ import { isRestorePath, type FetchedRdb, type RestoreSourceRequest } from "./res
 import { formatLocalHostSuffix } from "../../config/topology.ts";
 import { assertRdbHeader } from "./unsupported-formats.ts";
 import { rebuildAofAtTime } from "../../data/archive/read/point-in-time.ts";
+import { parseEncodedName } from "../../data/store/encoding/encoded-name.ts";
 
 /** The commands that are sent to a scratch server after it has loaded an AOF. They never appear in an AOF. */
 const LOADER_COMMANDS = ["INFO", "SAVE"];
@@ -133,7 +134,7 @@ async function unpackRdbFile(
     const maxBytes = await getUsableLocalBytes(dirname(rdb));
     const plain = await decodeBackupStream(
       createReadStream(path, { highWaterMark: STREAM_CHUNK_BYTES }),
-      parseEncodingSuffix(path),
+      { ...parseEncodedName(path), file: path },
       identities,
     );
     const sizeLimited = pipeWithCleanup(plain, new ChecksumStream(() => {}, maxBytes));

@@ -21,6 +21,7 @@ import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../../data/catalog/k
 import { selectUnclaimedFiles } from "../../data/catalog/unfinished-backups.ts";
 import { getFileStem } from "../../data/store/backup-store.ts";
 import { describeIsolatedSource } from "../backup/render-backups.ts";
+import { parseEncodedName } from "../../data/store/encoding/encoded-name.ts";
 
 /** The backup that `latest` resolves to in a restore. */
 interface LatestBackupResolution {
@@ -61,7 +62,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
   const orphans = listExpectedBackups(owner, store.location) === null ? catalog.orphanedFiles : [];
   const [newerOrphan] = await selectUnclaimedFiles(
     store,
-    orphans.filter((file) => /\.rdb(?:\.gz)?(?:\.age)?$/.test(file) && getFileStem(file) > newest.id),
+    orphans.filter((file) => parseEncodedName(file).name.endsWith(".rdb") && getFileStem(file) > newest.id),
   );
   // IDs are in the local time of a host, so a lower ID does not prove that a backup is older.
   const inNewerFormat = unreadable.find(({ isNewerFormat }) => isNewerFormat);

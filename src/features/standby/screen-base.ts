@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempDisposable } from "node:fs/promises";
 import { join } from "node:path";
 import type { Context } from "../../engine/context.ts";
 import type { ArchiveChain } from "../../data/archive/format/archive-chain.ts";
@@ -11,8 +11,8 @@ import { StandbyProblemError } from "./standby-problem.ts";
 
 /** Downloads a chain's base, and throws if it contains a command that does more than write data. */
 export async function screenBase(ctx: Context, source: FeedSource, { base }: ArchiveChain): Promise<void> {
-  const dir = await mkdtemp(join(source.dir, "base-"));
-  const [rdb, { signal }] = [join(dir, "dump.rdb"), new AbortController()];
+  await using dir = await mkdtempDisposable(join(source.dir, "base-"));
+  const [rdb, { signal }] = [join(dir.path, "dump.rdb"), new AbortController()];
   try {
     await fetchStoredFile({ ...source, signal }, base, { path: rdb });
     await assertNoUnsafeCommands(ctx, {
@@ -23,7 +23,5 @@ export async function screenBase(ctx: Context, source: FeedSource, { base }: Arc
     });
   } catch (error) {
     throw error instanceof DataLoadRejectedError ? new StandbyProblemError("command", error.message) : error;
-  } finally {
-    await rm(dir, { recursive: true, force: true });
   }
 }

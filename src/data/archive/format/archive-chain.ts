@@ -5,6 +5,7 @@ import { CLUSTER_NAME_PATTERN } from "../../../config/names-and-addresses.ts";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { parseVersionedManifest, countSchema, displayTextSchema } from "../../catalog/backup-manifest.ts";
 import { parseIncrementNumber } from "../../../redis/aof-manifest.ts";
+import { parseEncodedName } from "../../store/encoding/encoded-name.ts";
 
 /** Unix time in ms, limited to the range of `Date` because manifests are untrusted. */
 const timestampSchema = z.number().nonnegative().max(8.64e15);
@@ -115,7 +116,7 @@ const chainFieldsSchema = z.object({
 const ArchiveChain = chainFieldsSchema
   .refine(
     ({ id, base, segments, damage }) =>
-      isChainFile(id, /^base\.rdb(?:\.gz)?(?:\.age)?$/, base.file) &&
+      parseEncodedName(base.file).name === `${id}.base.rdb` &&
       segments.every(({ file }) => isSegmentFile(id, file)) &&
       (damage?.file.startsWith(`${id}.`) ?? true),
     "the manifest refers to a file that does not belong to this archive chain",
@@ -128,7 +129,7 @@ export type StoredAofChainFile = Pick<ArchiveChain["base"], "file" | "bytes" | "
 
 /** Returns true if `file` has the name of one of the chain's segments. */
 export function isSegmentFile(id: string, file: string): boolean {
-  return isChainFile(id, /^\d+(?:-[a-z0-9-]+)?\.aof(?:\.gz)?(?:\.age)?$/, file);
+  return isChainFile(id, /^\d+(?:-[a-z0-9-]+)?\.aof$/, parseEncodedName(file).name);
 }
 
 /** Returns the place of a segment in the chain `id`, which counts from 1. */

@@ -1,15 +1,13 @@
 import { existsSync } from "node:fs";
 import { Readable } from "node:stream";
-import { createGunzip, gzip } from "node:zlib";
-import { availableParallelism } from "node:os";
-import { promisify } from "node:util";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, setting } from "../../../base/remedy.ts";
 import { readIdentityFile } from "../../../base/identity-file.ts";
 import type { BackupCompression } from "../../../config/settings/backup-settings.ts";
 import { POD_IDENTITY_FILE } from "../../../render/kubernetes/pod-paths.ts";
-import { STREAM_CHUNK_BYTES, pipeWithCleanup } from "./checksum-stream.ts";
 import type { Topology } from "../../../config/topology.ts";
+import { COMPRESSIONS } from "./compression.ts";
+import { COMPRESSION_SUFFIXES } from "./encoded-name.ts";
 
 /** The compression and encryption of a backup's data. */
 export interface BackupEncoding {
@@ -29,18 +27,9 @@ export function isCompressedOrEncrypted({ compression, recipients }: BackupEncod
   return compression !== "none" || recipients.length > 0;
 }
 
-/** Returns the file name suffix for an encoding: empty, `.gz`, `.age` or `.gz.age`. */
+/** Returns the file name suffix for an encoding, such as `.gz.age`. */
 export function getEncodingSuffix({ compression, recipients }: BackupEncoding): string {
-  return `${compression === "gzip" ? ".gz" : ""}${recipients.length > 0 ? ".age" : ""}`;
-}
-
-/** Returns the encoding that a file's name indicates, for `decodeBackupStream`. */
-export function parseEncodingSuffix(file: string): StoredFileEncoding {
-  return {
-    file,
-    compression: /\.gz(?:\.age)?$/.test(file) ? "gzip" : "none",
-    encryption: file.endsWith(".age") ? "age" : null,
-  };
+  return `${COMPRESSION_SUFFIXES[compression]}${recipients.length > 0 ? ".age" : ""}`;
 }
 
 /** Compresses and encrypts an RDB stream for storage. An error in any step fails the call or its stream. */
@@ -48,7 +37,7 @@ export async function encodeBackupStream(
   rdb: Readable,
   { compression, recipients }: BackupEncoding,
 ): Promise<Readable> {
-  const compressed = compression === "gzip" ? Readable.from(gzipBlocks(rdb), { objectMode: false }) : rdb;
+  const compressed = COMPRESSIONS[compression].compress(rdb);
   if (recipients.length === 0) return compressed;
   deferErrorToReader(rdb);
   const { encryptWithAge } = await import("./age-encryption.ts");
@@ -66,9 +55,7 @@ export async function decodeBackupStream(
   identities: readonly string[],
 ): Promise<Readable> {
   const decrypted = from.encryption === null ? stored : await decrypt(stored, from.file, identities);
-  return from.compression === "gzip"
-    ? pipeWithCleanup(decrypted, createGunzip({ chunkSize: STREAM_CHUNK_BYTES }))
-    : decrypted;
+  return COMPRESSIONS[from.compression].decompress(decrypted);
 }
 
 /**
@@ -133,55 +120,4 @@ function toWeb(stream: Readable): ReadableStream<Uint8Array> {
 
 function fromWeb(stream: ReadableStream<Uint8Array>): Readable {
   return Readable.fromWeb(stream as Parameters<typeof Readable.fromWeb>[0]);
-}
-
-const compress = promisify(gzip);
-
-/**
- * Higher gzip levels save a few percent at several times the CPU cost, because Redis already compresses long
- * strings.
- */
-const GZIP_LEVEL = 1;
-const GZIP_BLOCK_BYTES = 4 * 1024 * 1024;
-/**
- * The maximum number of blocks that are compressed in parallel. Each needs up to twice its size in memory,
- * and more would outpace the disk.
- */
-const MAX_PARALLEL_BLOCKS = 4;
-
-/**
- * Compresses blocks in parallel, because one core compresses more slowly than a node saves. Leaves one core
- * free for the nodes.
- *
- * The output is a sequence of gzip members, which `gunzip` reads as one file (RFC 1952, section 2.2).
- */
-async function* gzipBlocks(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const concurrency = Math.max(1, Math.min(availableParallelism() - 1, MAX_PARALLEL_BLOCKS));
-  const queue: Promise<Buffer>[] = [];
-  for await (const block of splitIntoBlocks(source)) {
-    const compressed = compress(block, { level: GZIP_LEVEL });
-    compressed.catch(() => {}); // The error is thrown when this block is awaited.
-    queue.push(compressed);
-    const first = queue.length < concurrency ? undefined : queue.shift();
-    if (first !== undefined) yield await first;
-  }
-  for (const pending of queue) yield await pending;
-}
-
-/**
- * Splits a stream into blocks. Yields one empty block for empty input, because an empty file is not valid
- * gzip.
- */
-async function* splitIntoBlocks(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let pieces: Buffer[] = [];
-  let size = 0;
-  let hasYielded = false;
-  for await (const chunk of source) {
-    pieces.push(chunk);
-    size += chunk.length;
-    if (size < GZIP_BLOCK_BYTES) continue;
-    yield Buffer.concat(pieces);
-    [pieces, size, hasYielded] = [[], 0, true];
-  }
-  if (size > 0 || !hasYielded) yield Buffer.concat(pieces);
 }
