@@ -39,6 +39,13 @@ module.exports = {
       to: {},
     },
     {
+      name: "import-of-the-archive-layout",
+      comment: "Use ArchiveReader. Only the archive's folder knows segments and index pages.",
+      severity: "error",
+      from: { path: "^src/", pathNot: "^src/data/archive/" },
+      to: { path: "/(chain-index|damage-decision|download-segments|read/plan-position)\\.ts$" },
+    },
+    {
       name: "import-cycle",
       severity: "error",
       from: {},

@@ -4,21 +4,17 @@ import { walk, type ParsedSource } from "./source-rules.ts";
 /** The files outside the standby that read a `standby` field. New code asks `getExpectations`, so do not extend the list. */
 export const STANDBY_READERS: ReadonlySet<string> = new Set([
   // These read the snapshot, mostly to show or check the standby's own state.
-  "src/cluster/checks/deployment-checks.ts",
   "src/cluster/evaluate-findings.ts",
   "src/cluster/expectations.ts",
   "src/cluster/preconditions/stop-blockers.ts",
   "src/console/cluster-diagram.ts",
   "src/console/pages/banner.ts",
-  "src/console/pages/overview-page.ts",
   "src/features/diagnostics/status/health-checks.ts",
   "src/features/diagnostics/status/render-status.ts",
   // These read the configuration.
   "src/config/resolve-topology.ts",
-  "src/features/hosts/s3-credentials-check.ts",
   "src/features/stored-backups/left-behind-backups.ts",
   "src/features/stored-backups/list-command.ts",
-  "src/runtimes/kubernetes/prepare-pod.ts",
 ]);
 
 /** Returns true if a file reads or destructures a field named `standby`, and its path does not contain that word. */

@@ -8,6 +8,7 @@ import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import type { SupervisorStatus } from "../snapshot.ts";
 import { getEvictionPolicy } from "./memory-checks.ts";
 import { getUnitStartHint } from "./remediation-hints.ts";
+import { getExpectations } from "../expectations.ts";
 
 /**
  * Reports deployment properties that are worth knowing even if they are intended, such as node placement and
@@ -41,12 +42,11 @@ function checkSupervisorRunning(
   if (running) return null;
   const subject = hostName === undefined ? "the supervisor" : `the supervisor on host ${hostName}`;
   // On plain hosts, systemd restarts the nodes.
-  const consequence =
-    snapshot.standby !== undefined
-      ? "it cannot feed the standby"
-      : hostName === undefined
-        ? "crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout"
-        : "while that host has the master, repairs and scheduled jobs do not run, and failover waits for Sentinel's down-after timeout";
+  const consequence = !getExpectations(snapshot).master
+    ? "it cannot feed the standby"
+    : hostName === undefined
+      ? "crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout"
+      : "while that host has the master, repairs and scheduled jobs do not run, and failover waits for Sentinel's down-after timeout";
   const state =
     hungSince === undefined
       ? "is not running"

@@ -74,7 +74,7 @@ function renderPicture({ topology, view }: PageInput, hasLinks: boolean): Html {
   if (view.isExpired) return html`<p class="outlook">The state of the nodes is unknown.</p>`;
   return html`<div class="picture">
     <p class="outlook">
-      ${view.snapshot.standby === undefined ? describeFailoverForecast(topology, view.snapshot) : STANDBY_OUTLOOK}
+      ${getExpectations(view.snapshot).master ? describeFailoverForecast(topology, view.snapshot) : STANDBY_OUTLOOK}
     </p>
     ${renderClusterDiagram(topology, view, hasLinks)}
   </div>`;

@@ -17,6 +17,7 @@ import { Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { DirectoryBackupStore } from "./directory-store.ts";
 import { isStoreNameTaken, StoreFileMissingError } from "./backup-store.ts";
+import { defineStoreContract } from "../../../test/support/recovery/store-contract.ts";
 
 const neverAborted = new AbortController().signal;
 const options = { cluster: "mymaster", signal: neverAborted };
@@ -31,6 +32,8 @@ describe("DirectoryBackupStore", () => {
     await store.prepare("mymaster");
   });
   afterEach(() => rmSync(join(dir, ".."), { recursive: true, force: true }));
+
+  defineStoreContract(() => store);
 
   it("lists every regular file of a directory that takes several reads", async () => {
     const names = Array.from({ length: 2_100 }, (_, index) => `chain.${String(index).padStart(4, "0")}`);

@@ -16,6 +16,7 @@ import type { HostBackupFiles } from "../../runtimes/interface/backup-hosts.ts";
 import { isStoreError, StoreFileMissingError } from "./backup-store.ts";
 import { createHostBackupFiles } from "./host-backup-files.ts";
 import { ReplicatedBackupStore } from "./replicated-store.ts";
+import { defineStoreContract } from "../../../test/support/recovery/store-contract.ts";
 
 const HOSTS = ["a", "b", "c"];
 const OPTIONS = { cluster: "shop", signal: new AbortController().signal };
@@ -57,6 +58,8 @@ const create = (name: string, content: string) =>
 const listNames = async () => (await store.list()).map(({ name }) => name);
 const listFilesByHost = () => HOSTS.map((name) => readdirSync(join(dir, name)));
 const readOn = (host: string, name: string) => readFileSync(join(dir, host, name), "utf8");
+
+defineStoreContract(() => store);
 
 it("lists only the files with a prefix, without those whose deletion a host has missed", async () => {
   for (const name of ["chain-1.aof", "dump-1.rdb", "dump-2.rdb"]) await create(name, "data");

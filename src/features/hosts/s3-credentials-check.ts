@@ -2,13 +2,12 @@ import { createRefusalError, describeError, type VedetteError } from "../../base
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, listAdvice, setting, shell, vedette } from "../../base/remedy.ts";
 import type { S3Settings } from "../../config/s3-url.ts";
-import type { Topology } from "../../config/topology.ts";
 import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
 import type { BackupStore } from "../../data/store/backup-store.ts";
 import { openS3Store } from "../../data/store/open-store.ts";
 import { isS3Rejection } from "../../data/store/s3/s3-errors.ts";
-import { readStandbyRecords } from "./host-state-files.ts";
 import type { Preflight } from "./preflight.ts";
+import { isStandbyAfterDeployment } from "./standby-conversion.ts";
 
 /** Why new S3 credentials did not pass their test. */
 export interface S3CredentialsProblem {
@@ -69,17 +68,6 @@ export function openStoreFromWorkstation(
     endpoint: s3.endpoint ?? (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || null),
   };
   return openS3Store(settings, { ...timeout, credentials: { accessKeyId, secretAccessKey } });
-}
-
-/** Returns true if the cluster is or becomes a standby. A promoted cluster stays an ordinary one while `standby.of` is unchanged. */
-async function isStandbyAfterDeployment(topology: Topology, hosts: Preflight["hosts"]): Promise<boolean> {
-  const { standby } = topology;
-  if (standby === null) return false;
-  return (await readStandbyRecords(hosts, topology)).every(
-    (record) =>
-      record !== "damaged" &&
-      (record.of !== standby.of || record.phase === "converting" || record.phase === "following"),
-  );
 }
 
 /** Returns true if a problem needs an answer in a terminal. Untested credentials that replace none cannot stop working backups. */

@@ -2,6 +2,8 @@ import { createRefusalError } from "../../base/errors.ts";
 import { advise, setting, vedette } from "../../base/remedy.ts";
 import type { Topology } from "../../config/topology.ts";
 import { formatOriginName } from "../../data/catalog/backup-ownership.ts";
+import { readStandbyRecords } from "./host-state-files.ts";
+import type { Preflight } from "./preflight.ts";
 
 // A host refuses and asks too, but only after it has received the new file and the private key.
 
@@ -32,4 +34,18 @@ export async function checkStandbyConversion(
       advise`list the second site's machines in ${setting("hosts")}; if this cluster must follow another one, set ${setting("standby.of")} to that cluster's full name from ${vedette`backup list`}`,
     );
   return `${ownName} will reject all writes, and its data will be replaced with that of ${standby.of}. Unless it is a standby already, each node keeps its present data as a safety copy.`;
+}
+
+/** Returns true if the cluster is or becomes a standby. A promoted cluster stays an ordinary one while `standby.of` is unchanged. */
+export async function isStandbyAfterDeployment(
+  topology: Topology,
+  hosts: Preflight["hosts"],
+): Promise<boolean> {
+  const { standby } = topology;
+  if (standby === null) return false;
+  return (await readStandbyRecords(hosts, topology)).every(
+    (record) =>
+      record !== "damaged" &&
+      (record.of !== standby.of || record.phase === "converting" || record.phase === "following"),
+  );
 }

@@ -6,11 +6,11 @@ import { readStoredFile } from "../../data/store/checked-download.ts";
 import { createInlineCommandSearch } from "../../data/scratch/inline-commands.ts";
 import { FIRST_OFFSET, formatReplicationId } from "./replication-id.ts";
 import { type CommandRules, readScreenedCommands, screenCommands } from "./screen-commands.ts";
-import { ArchiveReader } from "../../data/archive/read/archive-reader.ts";
-import type { DownloadRequest } from "../../data/archive/read/download-segments.ts";
+import { ArchiveReader, type ReadRequest } from "../../data/archive/read/archive-reader.ts";
+import type { BackupStore } from "../../data/store/backup-store.ts";
 
 /** Where a session gets its files. */
-export type FeedSource = Omit<DownloadRequest, "signal">;
+export type FeedSource = Omit<ReadRequest, "signal"> & { store: BackupStore };
 
 /** One replication connection, over which a node receives one chain. */
 export class FeedSession {

@@ -1,4 +1,4 @@
-import { cpSync, rmSync } from "node:fs";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { renderContainerNodeConf } from "../../render/compose/docker-config-files.ts";
 import {
@@ -8,7 +8,6 @@ import {
   POD_CONFIG_DIR,
   POD_INIT_SCRIPTS_DIR,
   POD_SCRIPT_TLS_FILES,
-  POD_STANDBY_RECORD,
   POD_STATE_DIR,
   TOPOLOGY_FILE,
 } from "../../render/kubernetes/pod-paths.ts";
@@ -19,14 +18,12 @@ import {
   buildNodeRunnerEnv,
 } from "../../render/node-start-env.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { tryParseJson } from "../../base/file-reads.ts";
 import { toInContainerTopology, CONTAINER_DATA_DIR, CONTAINER_TLS_DIR } from "../../config/container-view.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { loadUntrustedTopology } from "../../config/load-topology.ts";
 import { listAllNodes, findNode, type ClusterNode, type Topology } from "../../config/topology.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
 import { createPrivateDir, readNonEmptyText, readText, replaceFile } from "../../state/state-files.ts";
-import { STANDBY_RECORD } from "../../state/standby-records.ts";
 import { assertStateFormatSupported } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { parseSentinelOnDiskState } from "../interface/node-records.ts";
@@ -56,7 +53,6 @@ import {
   probeRunningPeers,
   type RunningPeer,
 } from "./running-peers.ts";
-import { selectStandbyMarker } from "./standby-marker-decision.ts";
 import { listPendingMemoryChanges } from "../../cluster/changes/memory-change.ts";
 import {
   DATA_DIR_FEATURES,
@@ -64,6 +60,7 @@ import {
   FILE_SYSTEM_FEATURES,
   findMissingFileSystemFeature,
 } from "../../state/file-system-features.ts";
+import { updateStandbyMarker } from "./standby-marker.ts";
 
 /**
  * Runs in each pod's init container. Installs the configuration file, the passwords, the shell scripts and,
@@ -160,19 +157,6 @@ function prepareNode(topology: Topology, node: ClusterNode, peers: readonly Runn
     // An empty ephemeral volume does not show that the cluster is new.
     isEphemeral ? "" : (readText(join(POD_CONFIG_DIR, BOOTSTRAP_DEADLINE_FILE)) ?? ""),
   );
-}
-
-function updateStandbyMarker({ standby }: Topology, peers: readonly RunningPeer[]): void {
-  const file = join(POD_NODE, "standby");
-  const marker = selectStandbyMarker({
-    of: standby?.of ?? null,
-    marker: readText(file) ?? "",
-    record:
-      STANDBY_RECORD.schema.safeParse(tryParseJson(readText(POD_STANDBY_RECORD) ?? "null")).data ?? null,
-    hasMaster: peers.some(({ hasMaster }) => hasMaster),
-  });
-  if (marker === "") rmSync(file, { force: true });
-  else replaceFile(file, marker);
 }
 
 /**

@@ -16,6 +16,7 @@ import {
 } from "../../support/recovery/s3-fixtures.ts";
 import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/recovery/swift-server.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
+import { defineStoreContract } from "../../support/recovery/store-contract.ts";
 
 const MIB = 1024 * 1024;
 const PART_BYTES = 5 * MIB;
@@ -57,6 +58,8 @@ describe("S3 store on a Swift bucket", () => {
 
   const expectEmptyBucket = async () =>
     expect([await store.list(), await swift.listIncompleteUploads(TEST_BUCKET)]).toEqual([[], []]);
+
+  defineStoreContract(() => store);
 
   test("stores, lists, reads, replaces and deletes files", async () => {
     await store.prepare("shop");
