@@ -8,7 +8,7 @@ import { expect, it } from "vitest";
 import { AofScanner } from "../src/data/commands/aof-scanner.ts";
 import {
   type ArchiveChain,
-  ChainSegment,
+  type ChainSegment,
   formatArchiveTime,
   isIndexPageFile,
 } from "../src/data/archive/format/archive-chain.ts";

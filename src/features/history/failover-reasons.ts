@@ -1,6 +1,6 @@
 import type { NodeId } from "../../config/topology.ts";
 import type { RecordedPromotionCandidate, HistoryEvent } from "../../state/history-file.ts";
-import { findPromotionRuleMatch, type PromotionRule } from "../../cluster/failover/promotion-choice.ts";
+import { findPromotionRuleMatch, type PromotionRule } from "../../engine/promotion-choice.ts";
 import type { CorrelatedFailoverRecords } from "./failover-correlation.ts";
 import type { FailoverEvidence } from "./failover-times.ts";
 

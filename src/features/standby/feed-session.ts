@@ -6,7 +6,7 @@ import { readStoredFile } from "../../data/store/checked-download.ts";
 import { createInlineCommandSearch } from "../../data/scratch/inline-commands.ts";
 import { FIRST_OFFSET, formatReplicationId } from "./replication-id.ts";
 import { type CommandRules, readScreenedCommands, screenCommands } from "./screen-commands.ts";
-import { ArchiveReader, type ReadRequest } from "../../data/archive/read/archive-reader.ts";
+import type { ArchiveReader, ReadRequest } from "../../data/archive/read/archive-reader.ts";
 import type { BackupStore } from "../../data/store/backup-store.ts";
 
 /** Where a session gets its files. */

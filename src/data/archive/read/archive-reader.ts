@@ -30,7 +30,7 @@ import {
   getPositionTimes,
   selectRemainingSegments,
 } from "./plan-position.ts";
-import { VedetteError } from "../../../base/errors.ts";
+import type { VedetteError } from "../../../base/errors.ts";
 import { createIncompleteListingError } from "../check/check-chain.ts";
 import { listChainFiles, readChainIndex } from "../format/chain-store.ts";
 import { selectContinuousSegments } from "../format/chain-index.ts";

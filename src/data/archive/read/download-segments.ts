@@ -3,7 +3,7 @@ import { setMaxListeners } from "node:events";
 import { createReadStream } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { ChainSegment } from "../format/archive-chain.ts";
+import type { ChainSegment } from "../format/archive-chain.ts";
 import {
   type FetchStoredFileRequest,
   fetchStoredFile,

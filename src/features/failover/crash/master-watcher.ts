@@ -3,7 +3,7 @@ import { getActiveOperation } from "../../../cluster/cluster-view.ts";
 import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { RecordedPromotionCandidate } from "../../../state/history-file.ts";
-import { listPromotionCandidates } from "../../../cluster/failover/promotion-choice.ts";
+import { listPromotionCandidates } from "../../../engine/promotion-choice.ts";
 import { createObserveOptions, type ObservingContext } from "../../../engine/context.ts";
 import { observeServers } from "../../../engine/observe-cluster.ts";
 import { requestFailover } from "../promotion/request-failover.ts";

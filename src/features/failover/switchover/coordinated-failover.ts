@@ -21,7 +21,7 @@ import {
   type ReplicationInfo,
 } from "../../../redis/info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { listPromotionCandidates } from "../../../cluster/failover/promotion-choice.ts";
+import { listPromotionCandidates } from "../../../engine/promotion-choice.ts";
 import type { CoordinationIdentities } from "./coordination-check.ts";
 import type { MoveMasterState } from "./paused-failover.ts";
 import { recordRequestedSentinel, recordSwitchoverSetting, SWITCHOVER_FENCE } from "./switchover-record.ts";

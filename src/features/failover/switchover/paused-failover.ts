@@ -12,7 +12,7 @@ import {
   getStatsInfo,
 } from "../../../redis/info.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
-import { listPromotionCandidates } from "../../../cluster/failover/promotion-choice.ts";
+import { listPromotionCandidates } from "../../../engine/promotion-choice.ts";
 import { queryNode, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { identifyProxyBackend } from "../../../engine/proxy-probe.ts";
 import {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/fixtures/cluster-builder.ts";
-import type { RecordedPromotionCandidate } from "../../state/history-file.ts";
+import { buildDefaultCluster } from "../../test/support/fixtures/cluster-builder.ts";
+import type { RecordedPromotionCandidate } from "../state/history-file.ts";
 import { listPromotionCandidates, findPromotionRuleMatch } from "./promotion-choice.ts";
 
 const createCandidate = (

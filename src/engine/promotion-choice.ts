@@ -1,6 +1,6 @@
-import type { RedisStatus, Snapshot } from "../snapshot.ts";
-import type { RecordedPromotionCandidate } from "../../state/history-file.ts";
-import type { NodeId } from "../../config/topology.ts";
+import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
+import type { RecordedPromotionCandidate } from "../state/history-file.ts";
+import type { NodeId } from "../config/topology.ts";
 
 export type PromotionRule = "only-one" | "priority" | "offset" | "run-id";
 
