@@ -5,6 +5,8 @@ import { isDataWrite, readRedisCommandTable } from "../../../src/redis/command-t
 import { readKey } from "../../support/recovery/read-key.ts";
 import { listReasons, toCommand, useUndoCluster } from "../../support/undo/undo-cluster.ts";
 import { runInOwnSeconds } from "../../support/undo/undo-period.ts";
+import { getServerInfo } from "../../../src/redis/info.ts";
+import { queryInfo } from "../../../src/redis/connection.ts";
 
 const { getMaster, send, undo } = useUndoCluster();
 
@@ -308,9 +310,12 @@ it("gives a key the model's value after each write command of the server, or lis
       .map((line) => toCommand(line).map((word) => words[word as "K"] ?? word));
     return master.callPipelined([["SELECT", db], ...(commands as [string][]), ["SELECT", 0]]);
   };
+  // Valkey writes these commands to the AOF as XDEL and XACK, which have rules (streamPropagateDelIDs).
+  const isValkey = getServerInfo(await queryInfo(master, "server")).product === "Valkey";
+  const isRewritten = (line: string) => isValkey && /^X(?:DELEX|ACKDEL) /.test(line);
   const all = FIXTURES.flatMap(({ cases, ...fixture }) =>
     Object.entries(cases).flatMap(([outcome, lines]) =>
-      lines.map((later) => ({ ...fixture, outcome, later })),
+      lines.map((later) => ({ ...fixture, outcome: isRewritten(later) ? "exact" : outcome, later })),
     ),
   ).map((each, index) => ({ ...each, key: `key:${index}` }));
 

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 /**
@@ -49,6 +49,8 @@ export class ShiftedClock {
     const preloadSnippet = `case "$*" in */${kind}.conf*) export LD_PRELOAD='${library}' CLOCK_OFFSET='${this.offsetFile}' ;; esac`;
     writeFileSync(join(this.binDir, "redis-server"), `#!/bin/sh\n${preloadSnippet}\nexec ${server} "$@"\n`);
     chmodSync(join(this.binDir, "redis-server"), 0o755);
+    // A Valkey node looks for this program next to its server.
+    symlinkSync(join(dirname(server), "redis-check-rdb"), join(this.binDir, "redis-check-rdb"));
     this.setBack(0);
   }
 
