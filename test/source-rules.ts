@@ -121,7 +121,7 @@ const PURE_FILES = [
   DECISION_FILES,
   /^src\/certificates\/(certificate-expiry|pem)\.ts$/,
   /^src\/(redis\/(aof-manifest|rdb-keys)|state\/(backup-origin|failover-entries|state-format))\.ts$/,
-  /^src\/data\/commands\/(aof-scanner|command-(keys|kinds)|locate-divergence|transactions)\.ts$/,
+  /^src\/data\/commands\/(aof-scanner|command-kinds|locate-divergence|transactions)\.ts$/,
   /^src\/data\/(catalog\/backup-(manifest|source)|scratch\/load-settings|store\/encoding\/encoded-name|archive\/format\/(archive-chain|chain-index))\.ts$/,
   /^src\/features\/lost-writes\/(describe-losses|failover-evidence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,

@@ -31,8 +31,8 @@ that the tests have run with. Other versions from the minimum upward are expecte
 
 | Server | Minimum | Tested | Default image (untested) |
 | --- | --- | --- | --- |
-| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (main tests), 8.12 (core promises, backups, security, upgrades) | \`${ENGINE_IMAGES.redis}\` |
-| Valkey | - | ${readBootstrapVersion("valkey-server")} (main tests), 9.2 (core promises, standby, security, upgrades, some backup tests) | \`${ENGINE_IMAGES.valkey}\` |
+| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (main tests), 8.12 (core promises, backups, standby, security, upgrades) | \`${ENGINE_IMAGES.redis}\` |
+| Valkey | - | ${readBootstrapVersion("valkey-server")} (main tests), 9.2 (core promises, backups, standby, security, upgrades) | \`${ENGINE_IMAGES.valkey}\` |
 
 The main tests are the unit tests, the shorter integration and Docker tests, and those of upgrades. Redis 8.12 and Valkey 9.2 are
 built from source, and tested only as local processes.

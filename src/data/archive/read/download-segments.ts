@@ -11,6 +11,7 @@ import {
 } from "../../store/checked-download.ts";
 import { assertLocalFreeSpace } from "../../store/free-space.ts";
 import { readFileChunks } from "../../../base/file-chunks.ts";
+import { STREAM_CHUNK_BYTES } from "../../store/encoding/checksum-stream.ts";
 
 /** A quiet cluster has thousands of small segments, whose time is mostly the store's latency. `bytes` bounds the disk space beyond the next segment. */
 const AHEAD = { segments: 16, bytes: 64 * 1024 * 1024 };
@@ -84,5 +85,7 @@ async function download(
     await assertLocalFreeSpace(request.dir, expected.plainBytes, request.action);
   await fetchStoredFile(request, expected, { path });
   return (start, reusesBuffer) =>
-    reusesBuffer ? readFileChunks(path, start) : createReadStream(path, { start });
+    reusesBuffer
+      ? readFileChunks(path, start)
+      : createReadStream(path, { start, highWaterMark: STREAM_CHUNK_BYTES });
 }
