@@ -126,3 +126,7 @@ export function formatUtcTime(time: number): string {
 export function formatAge(ms: number): string {
   return prettyMs(Math.max(0, ms), { secondsDecimalDigits: 0, unitCount: 2 });
 }
+
+/** Formats a duration in its largest unit, such as `3 hours`. */
+export const formatRoughDuration = (ms: number): string =>
+  prettyMs(Math.max(1_000, ms), { compact: true, verbose: true });

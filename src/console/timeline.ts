@@ -16,7 +16,8 @@ import type { Html } from "../html/html.ts";
 import { formatDateAndMinute } from "../base/time-format.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
-import { formatRoughDuration, type PageInput, type TimeRange } from "./pages/components.ts";
+import type { PageInput, TimeRange } from "./pages/components.ts";
+import { formatRoughDuration } from "../base/units.ts";
 import { listHistoryEntries, renderEventList } from "./pages/events-page.ts";
 
 /** The horizontal resolution of the timeline chart: the number of time steps across its width. */

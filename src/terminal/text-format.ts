@@ -1,5 +1,6 @@
 import type { Colors } from "./colors.ts";
 import { formatLocalOffset, formatWallClock } from "../base/time-format.ts";
+import { pluralize } from "../base/units.ts";
 
 /** Formats a time as `2026-11-23 09:02:05.123+01:00` in the local zone, which Redis's logs also use. */
 export function formatPreciseTimestamp(time: number): string {
@@ -32,5 +33,5 @@ export function createNodeNameFormatter(names: readonly string[], colors: Colors
 /** Formats the total key count of all databases as `1 key` or `5 keys`. */
 export function formatTotalKeys(keys: Record<string, number>): string {
   const total = Object.values(keys).reduce((sum, count) => sum + count, 0);
-  return total === 1 ? "1 key" : `${total} keys`;
+  return pluralize(total, "key");
 }

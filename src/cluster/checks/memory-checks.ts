@@ -1,15 +1,10 @@
 import { advise, vedette } from "../../base/remedy.ts";
-import { formatBytes } from "../../base/units.ts";
+import { formatBytes, formatRoughDuration } from "../../base/units.ts";
 import { getDirectiveValue, isCacheByDesign } from "../../config/topology.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 import { countKeys } from "../failover/data-choice.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import {
-  describeMemoryCause,
-  findMemoryCulprits,
-  formatCount,
-  formatRoughly,
-} from "../resources/memory-culprits.ts";
+import { describeMemoryCause, findMemoryCulprits, formatCount } from "../resources/memory-culprits.ts";
 import { getMemoryCure, getTrackingCure } from "../resources/memory-cure.ts";
 import { findHoldingClient } from "../resources/memory-holders.ts";
 import { forecastMsUntilFull, getNodeMemory, NEARLY_FULL_FRACTION } from "../resources/memory-usage.ts";
@@ -75,7 +70,7 @@ function checkMemoryUsage(view: SnapshotWithTopology, status: RedisStatus): Find
   const evictsKeys = !refusesWrites && policy.startsWith("allkeys-");
   if (evictsKeys && isCacheByDesign(topology)) return null;
   const used = `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory`;
-  const forecast = msUntilFull === null ? "" : ` and will be full in ${formatRoughly(msUntilFull)}`;
+  const forecast = msUntilFull === null ? "" : ` and will be full in ${formatRoughDuration(msUntilFull)}`;
   const effect = describeEffect(status, policy);
   const cause = isServing ? describeMemoryCause(snapshot) : null;
   // The ACL log stores denied key, channel and user names at full length. INFO does not report its size.

@@ -1,5 +1,4 @@
-import prettyMs from "pretty-ms";
-import { formatBytes } from "../../base/units.ts";
+import { formatBytes, formatRoughDuration } from "../../base/units.ts";
 import type { KeyCensusSummary, KeyGroup, MemoryOverhead } from "../key-groups/key-census.ts";
 import { findLargestKeyFamily } from "../key-groups/key-families.ts";
 import { describeMemoryHolders, type HeldPart } from "./memory-holders.ts";
@@ -167,10 +166,6 @@ function listKeyCandidates(
   ];
 }
 
-/** Formats a duration in ms in its largest unit, such as `40 minutes`. */
-export const formatRoughly = (ms: number): string =>
-  prettyMs(Math.max(1_000, ms), { compact: true, verbose: true });
-
 /** Formats a count with thousands separators. */
 export const formatCount = (count: number): string => count.toLocaleString("en-US");
 
@@ -214,7 +209,7 @@ export function describeMemoryCause(snapshot: Snapshot): string | null {
     const name = nameMemoryCulprit(culprit);
     if (growth === null) return `${formatBytes(bytes)} is ${kind === "unexplained" ? "" : "in "}${name}`;
     const total = growth.bytes < 0.95 * bytes ? ` to ${formatBytes(bytes)}` : "";
-    return `${name} grew by ${formatBytes(growth.bytes)}${total} in ${formatRoughly(growth.ms)}`;
+    return `${name} grew by ${formatBytes(growth.bytes)}${total} in ${formatRoughDuration(growth.ms)}`;
   };
   const cause = culprits.map(describe).join(", and ") || "no group of keys stands out";
   return `${cause}${describeCensusDoubt(snapshot, memory)}`;
@@ -228,5 +223,7 @@ function describeCensusDoubt({ keyCensus: census, observedAt }: Snapshot, memory
   const ageMs = observedAt - census.time;
   const isOutdated = haveKeysChanged(memory, census) || hasHistoryChanged(memory, census);
   const kind = census.stopReason !== null ? "incomplete " : isOutdated ? "outdated " : "";
-  return kind === "" && ageMs < RECENT_CENSUS_MS ? "" : ` (${kind}key census of ${formatRoughly(ageMs)} ago)`;
+  return kind === "" && ageMs < RECENT_CENSUS_MS
+    ? ""
+    : ` (${kind}key census of ${formatRoughDuration(ageMs)} ago)`;
 }

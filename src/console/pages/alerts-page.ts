@@ -8,7 +8,6 @@ import { renderInlineCode } from "../remedy-html.ts";
 import type { ActiveAlert } from "../../features/monitoring/prometheus-api.ts";
 import type { Html } from "../../html/html.ts";
 import {
-  formatRoughDuration,
   linkNodes,
   renderBadge,
   renderCard,
@@ -16,6 +15,7 @@ import {
   type BadgeTone,
   type PageInput,
 } from "./components.ts";
+import { formatRoughDuration } from "../../base/units.ts";
 
 const SEVERITY_TONES: Partial<Record<string, BadgeTone>> = { critical: "bad", warning: "warn" };
 

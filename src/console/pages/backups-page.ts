@@ -3,7 +3,7 @@ import { adaptRemedy } from "../../cluster/advice/adapt-remedy.ts";
 import { renderRemedy } from "../remedy-html.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { Topology } from "../../config/topology.ts";
-import { formatBytes, pluralize } from "../../base/units.ts";
+import { formatBytes, pluralize, formatRoughDuration } from "../../base/units.ts";
 import { formatDateAndSecond } from "../../base/time-format.ts";
 import { FINDINGS } from "../../cluster/finding-codes/finding-table.ts";
 import type { BackupList } from "../../data/catalog/backup-coverage.ts";
@@ -17,7 +17,6 @@ import { getLoadedValue } from "../background-data.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 import { getExpectations } from "../../cluster/expectations.ts";
 import {
-  formatRoughDuration,
   renderBadge,
   renderCard,
   renderDataTable,

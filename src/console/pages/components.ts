@@ -1,6 +1,5 @@
 // The input of a live page, and the elements that several pages share.
 import { html, raw } from "hono/html";
-import prettyMs from "pretty-ms";
 import { renderInlineCode } from "../remedy-html.ts";
 import { DAY_MS, HOUR_MS } from "../../base/units.ts";
 import { listUnreachableHosts } from "../../cluster/status/host-status.ts";
@@ -134,10 +133,6 @@ export function renderLoaded<T>(subject: string, latest: LoadResult<T>, render: 
   if ("value" in latest) return render(latest.value);
   return html`<p class="note">Could not load ${subject}: ${renderInlineCode(latest.error)}.</p>`;
 }
-
-/** Formats a duration in its largest unit, such as `3 hours`. */
-export const formatRoughDuration = (ms: number): string =>
-  prettyMs(Math.max(1_000, ms), { compact: true, verbose: true });
 
 /** Returns the name of a node's plain host, with a note if that host does not respond. Null with other runtimes. */
 export function describeNodeHost(topology: Topology, snapshot: Snapshot, id: NodeId): string | null {

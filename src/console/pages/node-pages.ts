@@ -2,7 +2,7 @@ import { html } from "hono/html";
 import prettyMs from "pretty-ms";
 import { renderRemedy } from "../remedy-html.ts";
 import { vedette } from "../../base/remedy.ts";
-import { formatBytes, pluralize } from "../../base/units.ts";
+import { formatBytes, pluralize, formatRoughDuration } from "../../base/units.ts";
 import { formatDateAndSecond } from "../../base/time-format.ts";
 import { getChainExpiry } from "../../certificates/certificate-expiry.ts";
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
@@ -16,7 +16,6 @@ import { renderNodeActions } from "../job-pages.ts";
 import type { NodeActivity } from "../node-activity.ts";
 import {
   describeNodeHost,
-  formatRoughDuration,
   linkNodes,
   PageInputError,
   renderBadge,

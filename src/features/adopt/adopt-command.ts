@@ -2,7 +2,6 @@ import prettyBytes from "pretty-bytes";
 import { adoptOperation, type AdoptResult, type AdoptRequest } from "./adopt.ts";
 import { formatAdoptionWarnings } from "./adoption-report.ts";
 import { parseAddressList } from "./adoption-peers.ts";
-import { formatKeyCount } from "./adoption-preconditions.ts";
 import type { AdoptPlan } from "./plan-adopt.ts";
 import { readCaOption } from "./tls-preflight.ts";
 import { UsageError } from "../../base/errors.ts";
@@ -18,6 +17,7 @@ import {
 } from "../upgrade/preflight/render-preflight.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import type { Colors } from "../../terminal/colors.ts";
+import { pluralize } from "../../base/units.ts";
 
 type AdoptAction = AdoptRequest["do"];
 
@@ -79,7 +79,7 @@ function renderAdoptPlan(
   const sizeLine =
     keys === null
       ? ""
-      : `${server} has ${formatKeyCount(keys)}${bytes === null ? "" : ` (${prettyBytes(bytes)})`}\n`;
+      : `${server} has ${pluralize(keys, "key")}${bytes === null ? "" : ` (${prettyBytes(bytes)})`}\n`;
   return (
     sizeLine + renderPlanSteps(action === "copy" ? `adopt ${server}` : `adopt --${action}`, steps, colors)
   );
@@ -94,7 +94,7 @@ function renderAdoptResult(
   if (master !== server)
     return `${server} was restored to its original state; the master of this cluster is ${master ?? "unknown"}`;
   return [
-    `${server} is the master and all nodes replicate from it (took ${seconds.toFixed(1)} s)${keys === null ? "" : `: ${formatKeyCount(keys.external)} on that server, ${keys.cluster} in the cluster`}`,
+    `${server} is the master and all nodes replicate from it (took ${seconds.toFixed(1)} s)${keys === null ? "" : `: ${pluralize(keys.external, "key")} on that server, ${keys.cluster} in the cluster`}`,
     "",
     `  ${formatAdvice(vedette`connect-info`)}        show the client settings; clients then find the current master through the Sentinels`,
     `  ${formatAdvice(vedette`switchover`)}          promote a cluster node to master; writes pause for less than a second`,

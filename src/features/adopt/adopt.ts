@@ -74,13 +74,14 @@ import {
   type ExternalMasterCredentials,
 } from "./external-master.ts";
 import { planExternalAclGrant, listUsersToGrant } from "./access-grants.ts";
-import { formatKeyCount, formatHostPort, checkAdoptionPreconditions } from "./adoption-preconditions.ts";
+import { formatHostPort, checkAdoptionPreconditions } from "./adoption-preconditions.ts";
 import { planOldCaTrust } from "./old-ca-trust.ts";
 import { preflightTls } from "./tls-preflight.ts";
 import { runTrialLoad } from "./trial-load.ts";
 import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey-decision.ts";
 import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
+import { pluralize } from "../../base/units.ts";
 
 export interface AdoptRequest {
   /**
@@ -178,7 +179,7 @@ async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposa
   const { name, security } = ctx.topology;
   const credentialsNotice =
     security.auth === "off" ? "" : " The server will receive the users and passwords of this cluster.";
-  const text = `Replicate ${formatHostPort(server)} (${formatKeyCount(keys)}) into ${name} and point the Sentinels at it as master?${credentialsNotice}`;
+  const text = `Replicate ${formatHostPort(server)} (${pluralize(keys, "key")}) into ${name} and point the Sentinels at it as master?${credentialsNotice}`;
   const steps = await getCopySteps(ctx, snapshot, { ...server, ca: inspection.ca });
   const { preflight } = inspection;
   return {

@@ -25,7 +25,7 @@ import type { Lease } from "../../state/cluster-store.ts";
 import type { ExternalMaster } from "../../state/adoption-records.ts";
 import { computeRestoreEpoch } from "../restore/plan-restore.ts";
 import { resetSentinels } from "../failover/reset-sentinels.ts";
-import { formatHostPort, formatKeyCount } from "./adoption-preconditions.ts";
+import { formatHostPort } from "./adoption-preconditions.ts";
 import type { AdoptionStageResult } from "./adoption-rollback.ts";
 import {
   connectToExternalServer,
@@ -45,6 +45,7 @@ import {
   previewPostAdoptionAclReset,
 } from "./revoke-access.ts";
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
+import { pluralize } from "../../base/units.ts";
 
 /** How long the Sentinels get for a failover after `down-after`, before the commit promotes a node itself, in ms. */
 const FAILOVER_GRACE_MS = 5_000;
@@ -261,7 +262,7 @@ function describeTakeover({ node, keys, preserved }: Takeover): string {
     preserved.length === 0
       ? ""
       : `; ${formatList(preserved)} may have newer data, so a copy of those files is kept`;
-  return `${node}, which has ${formatKeyCount(keys)} and lacks any writes that the old master did not replicate${copies}`;
+  return `${node}, which has ${pluralize(keys, "key")} and lacks any writes that the old master did not replicate${copies}`;
 }
 
 function describeCommit(externalMaster: Address): string {

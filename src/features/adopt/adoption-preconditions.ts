@@ -4,6 +4,7 @@ import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { usesBridgeNetwork, findNodeByAddress, type Topology } from "../../config/topology.ts";
 import { isLoopback } from "../../config/names-and-addresses.ts";
 import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
+import { pluralize } from "../../base/units.ts";
 
 /** The status of the external master, as the server reports it. */
 export interface ExternalMasterStatus {
@@ -21,9 +22,6 @@ export interface ExternalMasterStatus {
 
 /** Formats an address as `host:port`. */
 export const formatHostPort = ({ host, port }: Address) => `${host}:${port}`;
-/** Formats a number of keys as `1 key` or `5 keys`. */
-export const formatKeyCount = (count: number) => `${count} ${count === 1 ? "key" : "keys"}`;
-
 /**
  * Returns the reason why the server cannot be adopted into the cluster in its current state, or null if it
  * can.
@@ -54,7 +52,7 @@ export function checkAdoptionPreconditions(
     };
   if (keyCount > 0)
     return {
-      reason: `${name} has ${formatKeyCount(keyCount)}, which the adoption would delete`,
+      reason: `${name} has ${pluralize(keyCount, "key")}, which the adoption would delete`,
       next: advise`run ${vedette`backup`} and then ${vedette`flush-all`}, or adopt the server into a new cluster`,
     };
   if (status.replicaOf !== null)

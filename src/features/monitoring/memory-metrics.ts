@@ -1,9 +1,5 @@
 import type { Gauge } from "prom-client";
-import {
-  findMemoryCulprits,
-  formatRoughly,
-  labelMemoryCulprit,
-} from "../../cluster/resources/memory-culprits.ts";
+import { findMemoryCulprits, labelMemoryCulprit } from "../../cluster/resources/memory-culprits.ts";
 import {
   forecastMsUntilFull,
   getMasterMemory,
@@ -12,6 +8,7 @@ import {
   splitMemory,
 } from "../../cluster/resources/memory-usage.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import { formatRoughDuration } from "../../base/units.ts";
 
 export type CreateGauge = <L extends string>(
   name: string,
@@ -73,7 +70,7 @@ export class MemoryMetrics {
     if (msUntilFull === null && !isNearlyFull(memory)) return;
     for (const [index, culprit] of findMemoryCulprits(snapshot).entries()) {
       const { growth, bytes } = culprit;
-      const period = growth === null ? "" : formatRoughly(growth.ms);
+      const period = growth === null ? "" : formatRoughDuration(growth.ms);
       this.culprits.set(
         { rank: index + 1, culprit: labelMemoryCulprit(culprit), grew_in: period },
         growth?.bytes ?? bytes,

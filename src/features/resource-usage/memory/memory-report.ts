@@ -1,5 +1,5 @@
 import { advise, setting, toSuggestedAction, vedette, type SuggestedAction } from "../../../base/remedy.ts";
-import { formatBytes, HOUR_MS } from "../../../base/units.ts";
+import { formatBytes, HOUR_MS, formatRoughDuration } from "../../../base/units.ts";
 import { adaptRemedy } from "../../../cluster/advice/adapt-remedy.ts";
 import type {
   KeyCensusSummary,
@@ -7,11 +7,7 @@ import type {
   LargeKey,
   WithGrowth,
 } from "../../../cluster/key-groups/key-census.ts";
-import {
-  describeMemoryCause,
-  formatCount,
-  formatRoughly,
-} from "../../../cluster/resources/memory-culprits.ts";
+import { describeMemoryCause, formatCount } from "../../../cluster/resources/memory-culprits.ts";
 import { getMemoryCure } from "../../../cluster/resources/memory-cure.ts";
 import {
   forecastMsUntilFull,
@@ -130,7 +126,7 @@ export function describeMemoryUsage({
       ? ", without a limit"
       : ` of ${formatBytes(maxBytes)} (${formatShare(usedBytes, maxBytes)})`;
   const forecast =
-    secondsUntilFull === null ? "" : `, and will be full in ${formatRoughly(secondsUntilFull * 1000)}`;
+    secondsUntilFull === null ? "" : `, and will be full in ${formatRoughDuration(secondsUntilFull * 1000)}`;
   return `${node} uses ${formatBytes(usedBytes)}${limit}${forecast}`;
 }
 
@@ -141,8 +137,8 @@ export function describeCensus({ census }: MemoryReport, now: number): string {
   const kind = stopReason !== null ? "incomplete " : isOutdated ? "outdated " : "";
   const reason = stopReason === null ? "" : ` (${stopReason})`;
   const growth =
-    baselineTime === null ? "" : `; growth is over the ${formatRoughly(time - baselineTime)} before it`;
-  return `${kind}key census of ${formatCount(keys)} ${keys === 1 ? "key" : "keys"} on ${node}, ${formatRoughly(now - time)} ago${reason}${growth}`;
+    baselineTime === null ? "" : `; growth is over the ${formatRoughDuration(time - baselineTime)} before it`;
+  return `${kind}key census of ${formatCount(keys)} ${keys === 1 ? "key" : "keys"} on ${node}, ${formatRoughDuration(now - time)} ago${reason}${growth}`;
 }
 
 /** Lists the parts of the memory with their labels, largest first. Omits those below 0.1%, except the unexplained one. */
