@@ -7,6 +7,7 @@ import type { SentinelSettings } from "./settings/node-settings.ts";
 import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 import type { Durability } from "./settings/durability.ts";
 import type { BundledModule } from "./bundled-modules.ts";
+import { ACL_USERS, getAclUserName } from "./acl-users.ts";
 
 /**
  * The topology: the desired state of a cluster after defaults, profiles and units have been resolved.
@@ -306,4 +307,9 @@ export function isPersistenceDisabled(node: RedisNode): boolean {
 /** Returns true if every data node has Valkey's `rdb-version-check relaxed`, with which it can load RDB files of Redis 7.4 or later. */
 export function hasRelaxedRdbCheck({ redis }: Topology): boolean {
   return redis.nodes.every((node) => getDirectiveValue(node, "rdb-version-check") === "relaxed");
+}
+
+/** Returns the names of the ACL users that Vedette manages, including `default`. */
+export function listManagedUserNames({ security }: Topology): string[] {
+  return ["default", ...ACL_USERS.map((user) => getAclUserName(user, security.application))];
 }

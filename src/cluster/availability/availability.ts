@@ -17,6 +17,7 @@ import { classifyQueryFailure, isAtMaxClients } from "../advice/failure-cause.ts
 import { formatHostNames, listUnreachableHosts } from "../status/host-status.ts";
 import type { Address, RedisStatus, SentinelStatus, Snapshot } from "../snapshot.ts";
 import { getReplacement } from "../recovery/takeover-status.ts";
+import { isSameAddress } from "../../config/names-and-addresses.ts";
 
 /** The answer to one availability question. */
 export interface AvailabilityAnswer {
@@ -123,7 +124,7 @@ export function findServingMaster(snapshot: ObservedServers): NodeId | null {
   if (reported !== undefined) return reported.masterNode;
   // In a cluster that should have no master, the upstream node is a replica too.
   if (writable.length > 1 || !getExpectations(snapshot).master) return null;
-  const isUpstream = (node: RedisStatus) => nodes.some(({ replicaOf }) => hasAddress(node, replicaOf));
+  const isUpstream = (node: RedisStatus) => nodes.some(({ replicaOf }) => isSameAddress(node, replicaOf));
   return getOnly(nodes.filter((node) => node.role === "master" || isUpstream(node)))?.node ?? null;
 }
 
@@ -162,11 +163,7 @@ function findNewestReport(sentinels: readonly SentinelStatus[]): SentinelStatus 
 }
 
 function listFollowers(nodes: readonly RedisStatus[], master: RedisStatus): RedisStatus[] {
-  return nodes.filter(({ link, replicaOf }) => link === "up" && hasAddress(master, replicaOf));
-}
-
-function hasAddress({ host, port }: Address, address: Address | null): boolean {
-  return address?.host === host && address.port === port;
+  return nodes.filter(({ link, replicaOf }) => link === "up" && isSameAddress(master, replicaOf));
 }
 
 function getOnly<T>(items: readonly T[]): T | undefined {

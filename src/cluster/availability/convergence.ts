@@ -3,6 +3,7 @@ import type { RedisStatus, SentinelStatus, Snapshot } from "../snapshot.ts";
 import { formatNodeOrAddress, isSameNode } from "../cluster-view.ts";
 import { describePromotionEviction } from "../resources/eviction.ts";
 import { hasDiverged } from "../failover/divergence.ts";
+import { isFlaggedUnreachable } from "../failover/sentinel-entries.ts";
 
 /** A condition that keeps the cluster from being fully healthy. */
 export interface ConvergenceIssue {
@@ -217,7 +218,7 @@ function listIneligibleReplicas(
           findNodeByAddress(topology, entry.host, entry.port)?.id === node.id &&
           entry.linkUp &&
           (entry.priority > 0 || node.priority === 0) &&
-          !entry.flags.some((flag) => flag === "s_down" || flag === "disconnected"),
+          !isFlaggedUnreachable(entry.flags),
       );
       return isEligible
         ? []

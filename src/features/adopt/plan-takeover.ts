@@ -5,6 +5,7 @@ import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Step } from "../../engine/steps.ts";
 import { planMasterReassignment } from "./plan-adopt.ts";
 import { checkNoReplicaDiverged, hasDiverged } from "../../cluster/failover/divergence.ts";
+import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
 
 /** The node that replaces an adopted master that stopped before the switchover. */
 export interface Takeover {
@@ -41,7 +42,8 @@ export function selectTakeover(topology: Topology, { nodes }: Snapshot): Takeove
           .filter(isPromotable)
           .filter((each) => synced.length === 0 || synced.some(({ replId }) => replId === each.replId));
   const areComparable = new Set(candidates.map(({ replId }) => replId)).size === 1;
-  const rank = (status: RedisStatus) => (areComparable ? (status.offset ?? 0) : countKeys(status));
+  const rank = (status: RedisStatus) =>
+    areComparable ? (status.offset ?? 0) : sumKeyCounts(status.keys ?? {});
   const [best] = candidates.toSorted(
     (a, b) => rank(b) - rank(a) || (areComparable ? 0 : (b.lastWriteAt ?? 0) - (a.lastWriteAt ?? 0)),
   );
@@ -59,11 +61,7 @@ export function selectTakeover(topology: Topology, { nodes }: Snapshot): Takeove
   const isContainedInBest = ({ replId, offset }: RedisStatus) =>
     replId !== null && replId === best.replId && (offset ?? Infinity) <= (best.offset ?? -1);
   const preserved = nodes.filter((each) => each !== best && !isContainedInBest(each)).map(({ node }) => node);
-  return { node: best.node, keys: countKeys(best), preserved };
-}
-
-function countKeys({ keys }: RedisStatus): number {
-  return Object.values(keys ?? {}).reduce((sum, count) => sum + count, 0);
+  return { node: best.node, keys: sumKeyCounts(best.keys ?? {}), preserved };
 }
 
 /**

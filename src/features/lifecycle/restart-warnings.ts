@@ -4,6 +4,7 @@ import type { Context } from "../../engine/context.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { getDirectiveValue, type NodeId, type RedisNode } from "../../config/topology.ts";
 import { LogReader } from "../../runtimes/shared/logs/log-reader.ts";
+import { sumKeyCounts } from "../../data/catalog/backup-manifest.ts";
 
 /**
  * A start that takes at least this long, which is longer than a failover, triggers a warning before a
@@ -64,11 +65,10 @@ export function estimateMinLoadMs(
 ): number {
   // `key-load-delay` simulates a slow disk, in µs per key.
   const delay = Number(getDirectiveValue(node, "key-load-delay") ?? 0);
-  return Math.max(((memoryBytes ?? 0) / MAX_LOAD_BYTES_PER_SECOND) * 1000, (countKeys(keys) * delay) / 1000);
-}
-
-function countKeys(keys: RedisStatus["keys"]): number {
-  return Object.values(keys ?? {}).reduce((sum, each) => sum + each, 0);
+  return Math.max(
+    ((memoryBytes ?? 0) / MAX_LOAD_BYTES_PER_SECOND) * 1000,
+    (sumKeyCounts(keys ?? {}) * delay) / 1000,
+  );
 }
 
 /**
@@ -86,5 +86,5 @@ export function describeLongDataLoadTime(
   const format = (ms: number) => prettyMs(ms, { unitCount: 2, secondsDecimalDigits: 0 });
   if (lastLoadMs >= minLoadMs)
     return `${node.id} took ${format(lastLoadMs)} to load its data at its last start`;
-  return `${node.id} needs at least ${format(minLoadMs)} to load its data (${countKeys(keys)} keys, ${prettyBytes(memoryBytes ?? 0)})`;
+  return `${node.id} needs at least ${format(minLoadMs)} to load its data (${sumKeyCounts(keys ?? {})} keys, ${prettyBytes(memoryBytes ?? 0)})`;
 }

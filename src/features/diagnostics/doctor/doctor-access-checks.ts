@@ -18,6 +18,7 @@ import {
 import type { AclDenial, AclUserDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 import { formatTimeAgo, isRecent } from "./relative-time.ts";
 import { getAclUserName, ACL_USERS } from "../../../config/acl-users.ts";
+import { listManagedUserNames } from "../../../config/topology.ts";
 
 /** Denied logins and commands older than this are not reported (ms). */
 const ACL_LOG_WINDOW_MS = 3_600_000;
@@ -151,10 +152,7 @@ export function diagnoseAclUsers(ctx: DoctorContext): DoctorFinding[] {
  * minority of nodes has, unless versions differ.
  */
 function findUnmanagedUsers({ topology, nodes }: DoctorContext, hasMixedVersions: boolean): DoctorFinding[] {
-  const managed = new Set([
-    "default",
-    ...ACL_USERS.map((user) => getAclUserName(user, topology.security.application)),
-  ]);
+  const managed = new Set(listManagedUserNames(topology));
   const users = nodes.flatMap((node) =>
     (node.diagnostics.users ?? []).filter(
       ({ name, excess }) =>

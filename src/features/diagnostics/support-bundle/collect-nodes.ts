@@ -1,6 +1,6 @@
 import { RedisError } from "../../../redis/redis-error.ts";
 import { splitArguments } from "../../../config/conf-parser.ts";
-import type { ClusterNode } from "../../../config/topology.ts";
+import { type ClusterNode, listManagedUserNames } from "../../../config/topology.ts";
 import { isPasswordSetting } from "../../../config/reserved-directives.ts";
 import { withNodeConnection, type Context } from "../../../engine/context.ts";
 import { parseKeyValueReply, redactPasswordSettings } from "../../../engine/parse-diagnostics.ts";
@@ -15,13 +15,7 @@ import {
   type SupportBundleFile,
 } from "./bundle-file.ts";
 import { REDACTED } from "./redact.ts";
-import {
-  redactClientList,
-  listManagedUserNames,
-  redactAclLog,
-  redactSlowlog,
-  parseAclUserNames,
-} from "./redact-user-data.ts";
+import { redactClientList, redactAclLog, redactSlowlog, parseAclUserNames } from "./redact-user-data.ts";
 import { toReplyArray } from "../../../redis/diagnostic-replies.ts";
 
 /** Longer than the one second that monitoring allows, so that a node under load can still reply (ms). */

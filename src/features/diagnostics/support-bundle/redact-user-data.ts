@@ -1,8 +1,7 @@
 import { toNamePattern } from "../../../base/untrusted-names.ts";
 import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/status/diagnostic-data.ts";
 import { parseSlowlog, toReplyArray, type SlowlogEntry } from "../../../redis/diagnostic-replies.ts";
-import type { Topology } from "../../../config/topology.ts";
-import { ACL_USERS, getAclUserName } from "../../../config/acl-users.ts";
+import { type Topology, listManagedUserNames } from "../../../config/topology.ts";
 import { parseClientInfo, parseClientList, parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
 
 /**
@@ -77,11 +76,6 @@ function pickSafeClientFields(fields: Record<string, string>): Record<string, st
 /** Returns the user names in an `ACL LIST` reply. */
 export function parseAclUserNames(reply: unknown): string[] {
   return toReplyArray(reply).flatMap((rule) => /^user (\S+)/.exec(String(rule))?.[1] ?? []);
-}
-
-/** Returns the names of the ACL users that Vedette manages, including `default`. */
-export function listManagedUserNames({ security }: Topology): string[] {
-  return ["default", ...ACL_USERS.map((user) => getAclUserName(user, security.application))];
 }
 
 /**

@@ -1,6 +1,7 @@
 import { escapeName } from "../../../base/untrusted-names.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 import { sendBatch } from "../../../data/keys/key-batches.ts";
+import { toReplyArray } from "../../../redis/diagnostic-replies.ts";
 
 /** The names of a server's data that is not stored in keys. */
 export interface Definitions {
@@ -22,13 +23,12 @@ export async function listMissingDefinitions(
 /** An error reply, as from a server without the search module, counts as an empty list. */
 async function listDefinitions(redis: RedisConnection): Promise<Definitions> {
   const [libraries, indexes] = await sendBatch(redis, [["FUNCTION", "LIST"], ["FT._LIST"]]);
-  const toList = (reply: unknown): unknown[] => (Array.isArray(reply) ? reply : []);
   const toName = (name: unknown) => escapeName(Buffer.isBuffer(name) ? name : Buffer.from(String(name)));
   return {
     // Each library starts with the field `library_name`.
-    functionLibraries: toList(libraries)
-      .map((fields) => toName(toList(fields)[1]))
+    functionLibraries: toReplyArray(libraries)
+      .map((fields) => toName(toReplyArray(fields)[1]))
       .toSorted(),
-    searchIndexes: toList(indexes).map(toName).toSorted(),
+    searchIndexes: toReplyArray(indexes).map(toName).toSorted(),
   };
 }
