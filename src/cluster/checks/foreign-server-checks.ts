@@ -27,6 +27,7 @@ import {
   listForeignSentinels,
   listRedisCliReplicaHosts,
   listForeignReplicas,
+  type ReplicaEntry,
 } from "../failover/sentinel-entries.ts";
 import type { Topology } from "../../config/topology.ts";
 import { isExternalMaster } from "../status/external-master.ts";
@@ -118,8 +119,6 @@ export function checkForeignSentinels({
     }),
   );
 }
-
-type ReplicaEntry = SentinelStatus["replicas"][number];
 
 /**
  * Reports unmanaged servers that replicate from the master. Sentinel treats them like any other replica and

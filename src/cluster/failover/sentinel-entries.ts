@@ -2,7 +2,7 @@ import { listAllNodes, type Topology } from "../../config/topology.ts";
 import type { Address, SentinelStatus } from "../snapshot.ts";
 import { isSameNode } from "../cluster-view.ts";
 
-type ReplicaEntry = SentinelStatus["replicas"][number];
+export type ReplicaEntry = SentinelStatus["replicas"][number];
 
 /**
  * Describes each dead replica or Sentinel that a Sentinel still lists although it is not in the topology.

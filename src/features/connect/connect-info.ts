@@ -1,10 +1,10 @@
 import {
   buildClientConnectionConfig,
   getInitialClientAddresses,
-  type Address,
   type ClientConnectionConfig,
   type ClientAddresses,
 } from "./snippets/client-config.ts";
+import type { Address } from "../../cluster/snapshot.ts";
 import type { JsonHeader } from "../../base/json-header.ts";
 import { findNodeByAddress, type Topology } from "../../config/topology.ts";
 import { getProxyClientHost } from "../../config/settings/proxy-settings.ts";

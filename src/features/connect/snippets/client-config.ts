@@ -20,12 +20,7 @@ import {
 } from "../../../render/kubernetes/object-helpers.ts";
 import { shellQuoteIfNeeded } from "../../../base/shell-quote.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
-
-/** A host and port that clients connect to. */
-export interface Address {
-  host: string;
-  port: number;
-}
+import type { Address } from "../../../cluster/snapshot.ts";
 
 /** The settings that a client needs to connect to the cluster, independent of its language. */
 export interface ClientConnectionConfig {

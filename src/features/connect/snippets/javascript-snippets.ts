@@ -6,7 +6,8 @@ import {
   toStringLiteral,
   formatNatMapKey,
 } from "./snippet-helpers.ts";
-import type { Address, ClientConnectionConfig, ClientTimeouts } from "./client-config.ts";
+import type { ClientConnectionConfig, ClientTimeouts } from "./client-config.ts";
+import type { Address } from "../../../cluster/snapshot.ts";
 
 /** Renders JavaScript code that connects to the cluster through Sentinel with ioredis. */
 export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {

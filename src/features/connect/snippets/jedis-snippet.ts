@@ -4,7 +4,8 @@ import {
   toStringLiteral,
   formatNatMapKey,
 } from "./snippet-helpers.ts";
-import type { Address, ClientConnectionConfig } from "./client-config.ts";
+import type { ClientConnectionConfig } from "./client-config.ts";
+import type { Address } from "../../../cluster/snapshot.ts";
 
 /** Renders Java code that connects to the cluster through Sentinel with Jedis. */
 export function renderJedisSnippet(cluster: ClientConnectionConfig): string {

@@ -5,7 +5,8 @@ import {
   toStringLiteral,
   formatAsSeconds,
 } from "./snippet-helpers.ts";
-import type { Address, ClientConnectionConfig, ClientTimeouts } from "./client-config.ts";
+import type { ClientConnectionConfig, ClientTimeouts } from "./client-config.ts";
+import type { Address } from "../../../cluster/snapshot.ts";
 
 /** Renders Python code that connects to the cluster through Sentinel with redis-py. */
 export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {

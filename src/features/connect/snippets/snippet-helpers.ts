@@ -1,4 +1,5 @@
-import type { Address, ClientConnectionConfig, ClientCredentials } from "./client-config.ts";
+import type { ClientConnectionConfig, ClientCredentials } from "./client-config.ts";
+import type { Address } from "../../../cluster/snapshot.ts";
 
 /** Returns the `host:port` key of an advertised address in a client's NAT map, in Sentinel's format. */
 export function formatNatMapKey({ host, port }: Address): string {
