@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -40,11 +40,10 @@ export async function assertServerCanLoadData(
   const sandbox = await ctx.runtime.binaries.getValidationSandbox();
   const formats = [...new Set(withData.flatMap(({ format }) => format?.rdbHeader ?? []))].toSorted();
   const inParts = withData.some(({ format }) => format?.isMultiPartAof === true);
-  const cacheKey = createHash("sha256")
-    .update(
-      JSON.stringify(["loads", sandbox.serverBuildId, formats, inParts, hasRelaxedRdbCheck(ctx.topology)]),
-    )
-    .digest("hex");
+  const cacheKey = hash(
+    "sha256",
+    JSON.stringify(["loads", sandbox.serverBuildId, formats, inParts, hasRelaxedRdbCheck(ctx.topology)]),
+  );
   if (sandbox.readCache(cacheKey) !== null) return;
   const { reader, isConclusive } = await probeRdbSupport(ctx, formats);
   assertDataFormatSupported(ctx.topology, reader, withData);

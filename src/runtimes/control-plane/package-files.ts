@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -63,10 +63,7 @@ export function getScriptVersion(name: string): string {
 
 /** Ignores comment lines, so that an edit of one asks for no restart. */
 function computeScriptVersion(script: string): string {
-  return createHash("sha256")
-    .update(script.replaceAll(/^ *#.*\n/gm, ""))
-    .digest("hex")
-    .slice(0, 12);
+  return hash("sha256", script.replaceAll(/^ *#.*\n/gm, "")).slice(0, 12);
 }
 
 function inlineSourcedFiles(name: string): string {

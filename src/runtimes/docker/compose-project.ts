@@ -1,5 +1,5 @@
 import { execFile, spawnSync } from "node:child_process";
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { chmodSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parse } from "yaml";
@@ -266,10 +266,7 @@ export class ComposeProject {
     return Object.fromEntries(
       Object.entries(base ?? {}).map(([node, service]) => [
         node,
-        createHash("sha256")
-          .update(JSON.stringify([service, override?.[node] ?? null, this.dir]))
-          .digest("hex")
-          .slice(0, 16),
+        hash("sha256", JSON.stringify([service, override?.[node] ?? null, this.dir])).slice(0, 16),
       ]),
     );
   }
@@ -291,7 +288,7 @@ export class ComposeProject {
 export function getComposeProjectName(cluster: string): string {
   const normalized = cluster.toLowerCase().replaceAll(/[^a-z0-9_-]/g, "-");
   if (normalized === cluster && /^[a-z0-9]/.test(normalized)) return normalized;
-  return `c${normalized}-${createHash("sha256").update(cluster).digest("hex").slice(0, 8)}`;
+  return `c${normalized}-${hash("sha256", cluster).slice(0, 8)}`;
 }
 
 function readComposeServices(file: string): Record<string, unknown> {

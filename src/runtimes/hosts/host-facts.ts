@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { freemem } from "node:os";
 import { readOpenFileLimit } from "../../base/file-limit.ts";
@@ -20,7 +20,7 @@ const COMMAND_TIMEOUT_MS = 5_000;
 /** Creates the agent's methods that describe this host. */
 export function createHostFactsReader(topology: Topology, servers: ServerAccess): AgentApi["host"] {
   // Hash the file now: the agent keeps running with this content even if it is replaced.
-  const configHash = hashFile(topology.file ?? "");
+  const configHash = hash("sha256", tryReadText(topology.file ?? "") ?? "").slice(0, 12);
   const node = topology.redis.nodes.find((each) => isOnLocalHost(topology, each));
   return {
     async getFacts() {
@@ -39,11 +39,6 @@ export function createHostFactsReader(topology: Topology, servers: ServerAccess)
     // The agent's cgroup is not that of the data node, so its limits do not apply.
     getFreeMemory: async (exiting) => computeFreeMemory(() => null, freemem(), exiting),
   };
-}
-
-function hashFile(file: string): string {
-  const text = tryReadText(file) ?? "";
-  return createHash("sha256").update(text).digest("hex").slice(0, 12);
 }
 
 /** Returns the output of `systemctl is-enabled`, or null if it is unavailable. */

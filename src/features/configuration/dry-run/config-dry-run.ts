@@ -1,4 +1,4 @@
-import { createHash, randomUUID } from "node:crypto";
+import { randomUUID, hash } from "node:crypto";
 import { statSync } from "node:fs";
 import * as z from "zod";
 import { formatAdvice } from "../../../base/program-name.ts";
@@ -166,9 +166,7 @@ function computeCacheKey(
   const files = listConfigTests(view, secrets).flatMap((test) => [
     ...renderConfigTestFiles(view, test, secrets),
   ]);
-  return createHash("sha256")
-    .update(JSON.stringify([CHECKS_VERSION, serverBuildId, referencedFiles, files]))
-    .digest("hex");
+  return hash("sha256", JSON.stringify([CHECKS_VERSION, serverBuildId, referencedFiles, files]));
 }
 
 /**

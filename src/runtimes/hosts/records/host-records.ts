@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import * as z from "zod";
 import type { Topology } from "../../../config/topology.ts";
@@ -69,12 +69,10 @@ const AMENDMENTS_FOLDER = "amendments";
  */
 const amendmentSchema = z.object({ replaces: z.string(), content: z.string().nullable() });
 
-const hashContent = (content: string) => createHash("sha256").update(content).digest("hex");
-
 /** Returns the amendments that would apply if the cluster record had this content, the preferred one first. */
 function findAmendments(topology: Topology, name: string, content: string): (string | null)[] {
   const parse = (value: unknown) => amendmentSchema.safeParse(value).data;
-  const isMatch = ({ value }: RecordCopy) => parse(value)?.replaces === hashContent(content);
+  const isMatch = ({ value }: RecordCopy) => parse(value)?.replaces === hash("sha256", content);
   const copies = readRecordCopies(listRecordFiles(topology, `${AMENDMENTS_FOLDER}/${name}`));
   return listCurrentValues(copies.filter(isMatch)).map((value) => parse(value)?.content ?? null);
 }
@@ -94,7 +92,7 @@ export function writeAmendment(topology: Topology, name: string, content: string
   writeHostRecord(
     topology,
     `${AMENDMENTS_FOLDER}/${name}`,
-    { replaces: hashContent(replaced), content },
+    { replaces: hash("sha256", replaced), content },
     true,
   );
 }
