@@ -126,11 +126,7 @@ export class SupplementalConsoleDataLoader {
       key: K,
       intervalMs: number,
       read: () => Promise<T>,
-    ) => {
-      const cache = caches.get(key) ?? createCache(intervalMs, read);
-      caches.set(key, cache);
-      return cache;
-    };
+    ) => caches.getOrInsertComputed(key, () => createCache(intervalMs, read));
     const getMetricsCache = (rangeMs = HOUR_MS) =>
       getCache(metrics, rangeMs, 15_000, () => loadMetrics(rangeMs));
     this.refresh = {

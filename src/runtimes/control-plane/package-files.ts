@@ -56,9 +56,7 @@ const scriptVersions = new Map<string, string>();
 
 /** Returns the version that `readStandaloneScript` gives a script. */
 export function getScriptVersion(name: string): string {
-  const version = scriptVersions.get(name) ?? computeScriptVersion(inlineSourcedFiles(name));
-  scriptVersions.set(name, version);
-  return version;
+  return scriptVersions.getOrInsertComputed(name, () => computeScriptVersion(inlineSourcedFiles(name)));
 }
 
 /** Ignores comment lines, so that an edit of one asks for no restart. */

@@ -68,11 +68,10 @@ const versionCache = new Map<string, string | null>();
  * the check starts a process.
  */
 function getExporterVersion(path: string): string | null {
-  const cached = versionCache.get(path);
-  if (cached !== undefined) return cached;
-  const version = /Exporter v?(\d+\.\d+\.\d+)/.exec(readVersionOutput(path))?.[1] ?? null;
-  versionCache.set(path, version);
-  return version;
+  return versionCache.getOrInsertComputed(
+    path,
+    () => /Exporter v?(\d+\.\d+\.\d+)/.exec(readVersionOutput(path))?.[1] ?? null,
+  );
 }
 
 function readVersionOutput(path: string): string {
