@@ -8,3 +8,9 @@ export async function readDiskSpace(dir: string): Promise<{ freeBytes: number; t
   const stats = await statfs(dir).catch(() => null);
   return stats && { freeBytes: stats.bavail * stats.bsize, totalBytes: stats.blocks * stats.bsize };
 }
+
+/** Returns the free bytes of a path's file system that an unprivileged user may use. */
+export async function readFreeBytes(path: string): Promise<number> {
+  const { bavail, bsize } = await statfs(path);
+  return bavail * bsize;
+}

@@ -8,11 +8,12 @@ import {
   statSync,
   truncateSync,
 } from "node:fs";
-import { copyFile, statfs } from "node:fs/promises";
+import { copyFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { tryOrNull } from "../base/errors.ts";
 import { tryReadLink } from "../base/file-reads.ts";
 import { createPrivateDir } from "./state-files.ts";
+import { readFreeBytes } from "../base/disk-space.ts";
 
 /**
  * Creates the log directory unless it exists. If it links to a `logs.dir` that is gone, or that another user has
@@ -94,11 +95,6 @@ export async function rotateOpenLog(
     truncateSync(path);
     rmSync(copy, { force: true });
   }
-}
-
-async function readFreeBytes(path: string): Promise<number> {
-  const { bavail, bsize } = await statfs(path);
-  return bavail * bsize;
 }
 
 /** Makes `source` the newest rotated file of the log at `path`, and deletes the oldest. */

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { link, lstat, mkdir, opendir, rename, rm, stat, statfs, open } from "node:fs/promises";
+import { link, lstat, mkdir, opendir, rename, rm, stat, open } from "node:fs/promises";
 import { join, dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -22,6 +22,7 @@ import {
 import { openRegularFile, readRegularFile, statRegularFile, statRegularFiles } from "./regular-file.ts";
 import { DAY_MS } from "../../base/units.ts";
 import { syncToDisk } from "../../base/disk-sync.ts";
+import { readFreeBytes } from "../../base/disk-space.ts";
 
 const PRIVATE_FILE_MODE = 0o600;
 const PRIVATE_DIR_MODE = 0o700;
@@ -70,10 +71,7 @@ export class DirectoryBackupStore implements BackupStore {
   }
 
   async getFreeBytes(): Promise<number> {
-    return this.withErrorContext("checking the free space in", async () => {
-      const { bavail, bsize } = await statfs(this.location);
-      return bavail * bsize;
-    });
+    return this.withErrorContext("checking the free space in", () => readFreeBytes(this.location));
   }
 
   async list(prefix = ""): Promise<BackupStoreFile[]> {

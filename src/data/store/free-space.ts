@@ -1,6 +1,5 @@
-import { statfs } from "node:fs/promises";
 import prettyBytes from "pretty-bytes";
-import { RESERVED_DISK_BYTES } from "../../base/disk-space.ts";
+import { RESERVED_DISK_BYTES, readFreeBytes } from "../../base/disk-space.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { getMemoryInfo } from "../../redis/info.ts";
@@ -47,8 +46,7 @@ export async function measureSpareBytes(ctx: Context, store: BackupStore): Promi
  * disk.
  */
 export async function getUsableLocalBytes(dir: string): Promise<number> {
-  const { bavail, bsize } = await statfs(dir);
-  return Math.max(0, bavail * bsize - RESERVED_DISK_BYTES);
+  return Math.max(0, (await readFreeBytes(dir)) - RESERVED_DISK_BYTES);
 }
 
 /**
