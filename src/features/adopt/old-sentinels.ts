@@ -32,6 +32,7 @@ export const HELLO_CHANNEL = "__sentinel__:hello";
 const HELLO_TIMEOUT_MS = 6_000;
 /** How long a Sentinel may take to rediscover its peers or its master from their hello messages, in ms. */
 const REDISCOVERY_TIMEOUT_MS = 20_000;
+const REDISCOVERY_POLLING = { timeoutMs: REDISCOVERY_TIMEOUT_MS, stretches: true, intervalMs: 200 };
 
 /**
  * Discovers the Sentinels that monitor a server by subscribing to their hello channel, as Sentinels do.
@@ -116,12 +117,7 @@ export async function waitForOldSentinelsToFailBack(
       const { master } = await readSentinelView(redis, name);
       return isAddressOf(externalMaster, master?.host ?? null, master?.port ?? null);
     };
-    const isRestored = await pollUntil(reportsExternalMaster, {
-      timeoutMs: REDISCOVERY_TIMEOUT_MS,
-      stretches: true,
-      intervalMs: 200,
-      clock: ctx.clock,
-    });
+    const isRestored = await pollUntil(reportsExternalMaster, { ...REDISCOVERY_POLLING, clock: ctx.clock });
     return isRestored === true ? null : "it reports a different master";
   };
   const problems = externalMaster.sentinels.map(async (sentinel) => {
@@ -239,12 +235,7 @@ export async function resetOldSentinels(
         const others = await redis.call("SENTINEL", "SENTINELS", name);
         return Array.isArray(others) && others.length >= sentinels.length - 1;
       };
-      const isComplete = await pollUntil(hasRediscoveredPeers, {
-        timeoutMs: REDISCOVERY_TIMEOUT_MS,
-        stretches: true,
-        intervalMs: 200,
-        clock: ctx.clock,
-      });
+      const isComplete = await pollUntil(hasRediscoveredPeers, { ...REDISCOVERY_POLLING, clock: ctx.clock });
       if (isComplete !== true)
         problems.push(
           `the Sentinel ${formatHostPort(sentinel)} has not rediscovered all other old Sentinels: run SENTINEL CKQUORUM ${name} there to check that it can fail over`,
