@@ -29,7 +29,7 @@ import { checkDataNodes } from "./data-node-checks.ts";
 export const STANDBY_PROBLEM_ADVICE: Record<StandbyProblemKind, Advice> = {
   store: "check the network and the credentials for the backup store; the standby then continues by itself",
   source: advise`check that the source sets ${setting("backup.pointInTime", "true")} and uses this store; ${vedette`backup list`} shows the clusters in it`,
-  damage: advise`put the file back, or run ${vedette`backup verify`} at the source, which then starts a new archive chain`,
+  damage: advise`put the file back, or run ${vedette`backup verify --all`} at the source, which then starts a new archive chain`,
   key: advise`supply the private key of the source's backups in ${setting("backup.identityFile")}, then run ${APPLY_CONFIG}`,
   memory: advise`give the standby the source's ${setting("size")} or maxmemory in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   version: advise`give the standby the source's server version and modules, then run ${vedette`down`} and ${vedette`up`}`,
