@@ -1,5 +1,5 @@
 import { addAbortSignal, type Readable } from "node:stream";
-import { getErrorCode, listErrorChain, VedetteError } from "../../base/errors.ts";
+import { VedetteError } from "../../base/errors.ts";
 import type { Advice } from "../../base/remedy.ts";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import type { BackupCompression } from "../../config/settings/backup-settings.ts";
@@ -7,6 +7,7 @@ import { decodeBackupStream, WrongAgeKeyError } from "./encoding/backup-encoding
 import { ChecksumStream, computeStreamSha256, pipeWithCleanup } from "./encoding/checksum-stream.ts";
 import { isStoreError, StoreFileMissingError, type BackupStore } from "./backup-store.ts";
 import { parseEncodedName } from "./encoding/encoded-name.ts";
+import { isCorruptDataError } from "./encoding/compression.ts";
 
 /** A stored file is missing, no longer matches its manifest, or cannot be decoded. */
 export class DamagedBackupError extends VedetteError {}
@@ -137,10 +138,4 @@ class CheckedDownload {
     const message = `${action}: ${this.expected.file} in ${store.location} ${problem}`;
     return new Kind(message, { next: this.next });
   }
-}
-
-/** Returns true if gunzip, age or a size limit has rejected the data. An error with any other code comes from the local disk. */
-function isCorruptDataError(error: unknown): boolean {
-  const code = getErrorCode(listErrorChain(error).at(-1));
-  return code === null || code.startsWith("Z_");
 }

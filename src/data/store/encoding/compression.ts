@@ -4,6 +4,7 @@ import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
 import type { BackupCompression } from "../../../config/settings/backup-settings.ts";
 import { STREAM_CHUNK_BYTES, pipeWithCleanup } from "./checksum-stream.ts";
+import { getErrorCode, listErrorChain } from "../../../base/errors.ts";
 
 /** The implementation of each value of `backup.compression`. */
 export const COMPRESSIONS: Record<
@@ -68,4 +69,10 @@ async function* splitIntoBlocks(source: AsyncIterable<Buffer>): AsyncGenerator<B
     [pieces, size, hasYielded] = [[], 0, true];
   }
   if (size > 0 || !hasYielded) yield Buffer.concat(pieces);
+}
+
+/** Returns true if gunzip, age or a size limit has rejected the data. An error with any other code comes from the local disk. */
+export function isCorruptDataError(error: unknown): boolean {
+  const code = getErrorCode(listErrorChain(error).at(-1));
+  return code === null || code.startsWith("Z_");
 }
