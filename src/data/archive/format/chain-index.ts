@@ -62,6 +62,11 @@ export function selectContinuousSegments(
     : { segments: segments.slice(0, index), problem: { file, problem: "order" } };
 }
 
+/** Returns true if a manifest lists its segments in order. Otherwise its totals do not show where the chain ends. */
+export function isManifestContinuous({ id, paged, segments }: ArchiveChain): boolean {
+  return selectContinuousSegments(id, segments, paged?.count).problem === null;
+}
+
 /**
  * Moves the segments of a full manifest to a new page. Returns the page and the chain without them, to which the caller must
  * add a segment. Returns null if the manifest has room for one more.

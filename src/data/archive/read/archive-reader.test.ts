@@ -71,3 +71,16 @@ it("reads no command twice where the next chain overlaps, and waits for one that
   await next.extend(3);
   expect(await read()).toBe(next.getCommandsUpTo(next.chain.until));
 });
+
+it("does not take a position for the end of a chain whose manifest lacks a segment of the unread size", async () => {
+  const [old, next] = [new ArchiveFixture(), new ArchiveFixture()];
+  await old.extend(3);
+  const bytes = old.getCommandsUpTo(old.chain.until - 3_000).length;
+  await next.extend(4);
+  cpSync(next.dir, old.dir, { recursive: true });
+  const from = { chain: { ...old.chain, segments: old.chain.segments.toSpliced(1, 1) }, bytes };
+  const reader = new ArchiveReader(old.store);
+  await expect.soft(readText(reader, { from, through: [next.chain] })).rejects.toThrow("does not continue");
+  expect.soft(await reader.convert(from, next.chain)).toBeNull();
+  expect((await reader.getTimes(from, true)).completeUntil).toBe(old.chain.from + 1_000);
+});

@@ -33,7 +33,7 @@ import {
 import type { VedetteError } from "../../../base/errors.ts";
 import { createIncompleteListingError } from "../check/check-chain.ts";
 import { listChainFiles, readChainIndex } from "../format/chain-store.ts";
-import { selectContinuousSegments } from "../format/chain-index.ts";
+import { isManifestContinuous, selectContinuousSegments } from "../format/chain-index.ts";
 
 export interface ReadRequest extends Omit<DownloadRequest, "store"> {
   /** The advice for a damaged archive, given the last second that is complete (Unix ms), if there is one. */
@@ -78,7 +78,7 @@ export class ArchiveReader {
     const [next, ...later] = through;
     const { chain } = from;
     let { bytes } = from;
-    if (bytes !== getCommandBytes(chain)) {
+    if (bytes !== getCommandBytes(chain) || !isManifestContinuous(chain)) {
       const index = await this.index(chain);
       const { segments, skippedBytes } = selectRemainingSegments(
         selectSegmentsUpTo(index.segments, until),
@@ -155,8 +155,9 @@ export class ArchiveReader {
     return findPeriodStart(await this.index(chain), period);
   }
 
-  /** Returns the same position in the chain that continues its own, or null if that one lacks it or has a damaged index. */
+  /** Returns the same position in the chain that continues its own, or null if that one lacks it, or damage makes it uncertain. */
   async convert(position: ChainPosition, next: ArchiveChain): Promise<ChainPosition | null> {
+    if (!isManifestContinuous(position.chain)) return null;
     const index = await this.index(next);
     return index.problem === null ? convertPosition(position, index) : null;
   }

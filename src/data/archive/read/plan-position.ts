@@ -36,7 +36,7 @@ export function selectRemainingSegments(
  * @param baseTime a time before which the base has all writes, if one is known. The first commands may have no timestamp.
  */
 export function getPositionTimes(
-  { chain, segments }: IndexedChain,
+  { chain, segments, problem }: IndexedChain,
   bytes: number,
   isAtEnd: boolean,
   baseTime = Infinity,
@@ -46,7 +46,7 @@ export function getPositionTimes(
   const second = applied.findLast(({ lastTime }) => lastTime !== null)?.lastTime ?? null;
   const lastWriteAt = second === null ? null : second * 1000;
   const end = getChainEnd(chain) ?? chain.from;
-  const hasAll = isAtEnd && bytes === getCommandBytes(chain);
+  const hasAll = isAtEnd && bytes === getCommandBytes(chain) && problem?.problem !== "order";
   if (hasAll) return { completeUntil: end, lastWriteAt };
   // A chain can start after its base, so `from` says nothing about a node that has only the base. That file has the data
   // from when its rewrite began, and the time at which the rewrite ended.
