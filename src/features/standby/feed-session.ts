@@ -88,6 +88,7 @@ export class FeedSession {
     beforeBatch: () => Promise<void>,
   ): Promise<void> {
     const request = { ...this.getSource(), signal: this.closed.signal };
+    await beforeBatch(); // Otherwise each retry for a full node would download the next segments again.
     for await (const batch of reader.read(request, { from: { chain, bytes: this.sentBytes } })) {
       await beforeBatch();
       const screened = await screenCommands(batch, this.isInTransaction, rules);
