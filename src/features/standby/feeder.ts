@@ -16,17 +16,13 @@ import {
   findDroppedPersists,
 } from "../../data/commands/dropped-persists.ts";
 import { STANDBY_PROGRESS_RECORD, STANDBY_RECORD } from "../../state/standby-records.ts";
-import {
-  getCommandBytes,
-  type ArchiveChain,
-  type ChainPosition,
-} from "../../data/archive/format/archive-chain.ts";
+import type { ArchiveChain, ChainPosition } from "../../data/archive/format/archive-chain.ts";
 import { toStandbyProblem } from "./classify-problem.ts";
 import { FeedSession, type FeedSource } from "./feed-session.ts";
 import { assertCanLoadBase, assertFitsMemory, parseHeaderNumber, parseUsedMemory } from "./plan-capacity.ts";
 import { canReload, selectUpstream, type FeedingState, type StandbyNode } from "./plan-feeding.ts";
 import { locatePosition, toArchiveEnd } from "./plan-position.ts";
-import { findNextChain } from "../../data/archive/read/plan-reading.ts";
+import { findNextChain, getFinalBytes } from "../../data/archive/read/plan-reading.ts";
 import { listenForReplica, type SyncRequest } from "./replica-listener.ts";
 import { screenBase } from "./screen-base.ts";
 import type { CommandRules } from "./screen-commands.ts";
@@ -173,7 +169,7 @@ export class Feeder {
   /** Returns true if no complete transaction follows a position in its chain. */
   private isAtEnd({ chain, bytes }: ChainPosition): boolean {
     const { session } = this;
-    const total = getCommandBytes(chain);
+    const total = getFinalBytes(chain);
     const isAllSent = session?.chainId === chain.id && session.sentBytes === total;
     return bytes >= (isAllSent ? session.committedBytes : total);
   }
@@ -310,7 +306,7 @@ export class Feeder {
     }
     if (this.failure !== null && this.failure.chainId !== chain.id && !this.failure.isBase)
       this.failure = null;
-    if (session.sentBytes === getCommandBytes(chain) || !this.mayRetry(chain)) return;
+    if (session.sentBytes === getFinalBytes(chain) || !this.mayRetry(chain)) return;
     const open = session;
     this.startTransfer(open, false, async () => {
       this.rules ??= await readCommandRules(this.ctx, this.node);

@@ -12,7 +12,7 @@ import {
   type ChainSegment,
   getSegmentNumber,
 } from "../format/archive-chain.ts";
-import { type ChainIndex, selectContinuousSegments } from "../format/chain-index.ts";
+import { type ChainIndex, isManifestContinuous } from "../format/chain-index.ts";
 
 /** The files of one chain in a store, by name. */
 export type ChainListing = ReadonlyMap<string, BackupStoreFile>;
@@ -32,9 +32,10 @@ const MAX_REWRITTEN_FILES = 3;
  * Returns true if a listing has the chain's files with their sizes, and the manifest has no gap. It compares the paged segments by their number and total
  * size, so that an intact chain needs no page.
  */
-export function matchesListing({ id, base, paged, segments }: ArchiveChain, listing: ChainListing): boolean {
+export function matchesListing(chain: ArchiveChain, listing: ChainListing): boolean {
+  const { id, base, paged, segments } = chain;
   if (findFirstSizeProblem([base, ...segments], listing) !== null) return false;
-  if (selectContinuousSegments(id, segments, paged?.count).problem !== null) return false;
+  if (!isManifestContinuous(chain)) return false;
   if (paged === undefined) return true;
   const files = [...listing.values()];
   const getNumber = ({ name }: BackupStoreFile): number => getSegmentNumber(id, name);

@@ -232,7 +232,8 @@ export function hasWholeSecond(chain: ArchiveChain, time: number): boolean {
   return listChainWindows(chain).some(({ from, until }) => from <= time && time < until + 1_000);
 }
 
-function floorToSecond(time: number): number {
+/** Rounds a time (Unix ms) down to the resolution of the archive. */
+export function floorToSecond(time: number): number {
   return Math.floor(time / 1000) * 1000;
 }
 

@@ -1,9 +1,10 @@
-import { cpSync, readdirSync, mkdtempDisposableSync } from "node:fs";
+import { cpSync, readdirSync, readlinkSync, mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
 import { ArchiveFixture } from "../../../../test/support/recovery/archive-fixture.ts";
 import { ArchiveReader, type ReadRange } from "./archive-reader.ts";
+import { tryOrNull } from "../../../base/errors.ts";
 
 const { signal } = new AbortController();
 const createDir = () => mkdtempDisposableSync(join(tmpdir(), "vedette-reader-"));
@@ -25,21 +26,27 @@ it.each([0, 200_000])("reads from any byte, with values of %d bytes", async (val
     expect(await readText(new ArchiveReader(store), { from: { chain, bytes } })).toBe(all.slice(bytes));
 });
 
-it("downloads a bounded number of segments ahead, and leaves no file behind when its consumer stops", async () => {
+it("downloads a bounded number of segments ahead, in files without a name, which it closes when its consumer stops", async () => {
   const archive = Object.assign(new ArchiveFixture(), { valueBytes: 200_000 });
   await archive.extend(30);
   const open = vi.spyOn(archive.store, "open");
   using dir = createDir();
   const request = { identities: [], action: "reading", signal, dir: dir.path };
+  const countOpenFiles = () =>
+    readdirSync("/proc/self/fd").filter((fd) =>
+      tryOrNull(() => readlinkSync(`/proc/self/fd/${fd}`))?.startsWith(dir.path),
+    ).length;
   let count = 0;
   for await (const _ of new ArchiveReader(archive.store).read(request, {
     from: { chain: archive.chain, bytes: 0 },
   })) {
-    expect(open.mock.calls.filter(([name]) => name.includes(".aof"))).toHaveLength(16 + count);
-    expect(readdirSync(dir.path).length).toBeLessThanOrEqual(16);
+    await expect
+      .poll(() => open.mock.calls.filter(([name]) => name.includes(".aof")).length)
+      .toBe(16 + count);
+    expect([countOpenFiles(), readdirSync(dir.path)]).toEqual([16, []]);
     if (++count === 10) break;
   }
-  expect([count, readdirSync(dir.path)]).toEqual([10, []]);
+  expect([count, countOpenFiles()]).toEqual([10, 0]);
 });
 
 it("reads no index page again while it follows a chain", async () => {

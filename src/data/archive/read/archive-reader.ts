@@ -34,6 +34,7 @@ import type { VedetteError } from "../../../base/errors.ts";
 import { createIncompleteListingError } from "../check/check-chain.ts";
 import { listChainFiles, readChainIndex } from "../format/chain-store.ts";
 import { isManifestContinuous, selectContinuousSegments } from "../format/chain-index.ts";
+import { getFinalBytes } from "./plan-reading.ts";
 
 export interface ReadRequest extends Omit<DownloadRequest, "store"> {
   /** The advice for a damaged archive, given the last second that is complete (Unix ms), if there is one. */
@@ -56,7 +57,7 @@ export interface CommandBatch {
   /** The size of the commands, and the position after them. */
   bytes: number;
   end: ChainPosition;
-  /** Works until the next batch is requested. See `ReadCommands` for the parameter. */
+  /** Works until the next batch is requested. See `Download` for the parameter. */
   read(reusesBuffer?: boolean): AsyncIterable<Buffer>;
 }
 
@@ -78,7 +79,7 @@ export class ArchiveReader {
     const [next, ...later] = through;
     const { chain } = from;
     let { bytes } = from;
-    if (bytes !== getCommandBytes(chain) || !isManifestContinuous(chain)) {
+    if (bytes !== getFinalBytes(chain)) {
       const index = await this.index(chain);
       const { segments, skippedBytes } = selectRemainingSegments(
         selectSegmentsUpTo(index.segments, until),
@@ -86,7 +87,7 @@ export class ArchiveReader {
       );
       let count = 0;
       try {
-        for await (const [{ file, bytes: storedBytes, start, end }, read] of downloadSegments(
+        for await (const [{ file, bytes: storedBytes, start, end }, download] of downloadSegments(
           { ...request, store: this.store },
           segments,
         )) {
@@ -97,7 +98,7 @@ export class ArchiveReader {
             storedBytes,
             bytes: size,
             end: { chain, bytes: (bytes += size) },
-            read: (reusesBuffer = false) => read(skipped, reusesBuffer),
+            read: (reusesBuffer = false) => download.read(skipped, reusesBuffer),
           };
         }
       } catch (error) {
@@ -130,7 +131,7 @@ export class ArchiveReader {
   }
 
   /**
-   * Returns the stored and the plain size of what a chain needs for a time (Unix ms), including its base. Throws like `read`
+   * Returns the download size and the disk space that a chain needs for a time (Unix ms), including its base. Throws like `read`
    * for the damage that a listing shows, which saves the download of a large base.
    */
   async measure(
@@ -146,7 +147,11 @@ export class ArchiveReader {
     await this.assertReaches(request, index, until);
     return {
       storedBytes: segments.reduce((sum, { bytes }) => sum + bytes, chain.base.bytes),
-      bytes: chain.base.plainBytes + getCommandBytes({ segments }),
+      // A segment is on disk twice while it is read.
+      bytes:
+        chain.base.plainBytes +
+        getCommandBytes({ segments }) +
+        segments.reduce((most, { start, end }) => Math.max(most, end - start), 0),
     };
   }
 

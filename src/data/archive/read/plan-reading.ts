@@ -6,15 +6,20 @@ import {
   type RecoveryWindow,
   listChainRanges,
   withoutDamage,
+  floorToSecond,
+  getCommandBytes,
 } from "../format/archive-chain.ts";
 import { parseIncrementNumber } from "../../../redis/aof-manifest.ts";
+import { isManifestContinuous } from "../format/chain-index.ts";
 
 /** The seconds to read from one chain, up to and including `until` (Unix ms). */
 export interface ChainPeriod extends RecoveryWindow {
   chain: ArchiveChain;
 }
 
-const floorToSecond = (time: number): number => Math.floor(time / 1000) * 1000;
+/** Returns the bytes of the position at a chain's end. No position is the end of a manifest that has a gap. */
+export const getFinalBytes = (chain: ArchiveChain): number =>
+  isManifestContinuous(chain) ? getCommandBytes(chain) : Infinity;
 
 /** Divides a period among the chains, so that each second comes from one chain, although chains overlap. */
 export function dividePeriod(chains: readonly ArchiveChain[], period: RecoveryWindow): ChainPeriod[] {
