@@ -15,10 +15,6 @@ const MAX_LINE_BYTES = 256;
 const MAX_DIGITS = 15;
 /** Enough for the commands that the scanner tracks itself: `SELECT` with its argument, `MULTI` and `EXEC`. */
 const TRACKED_ARG_BYTES = 16;
-/** The lengths of their names by the first letter, so that other names need no decoding. */
-const TRACKED_NAME_LENGTHS = new Map(
-  ["select", "multi", "exec"].map((name) => [name.charCodeAt(0), name.length]),
-);
 const LOWERCASE_BIT = 0x20;
 
 /** A command in an append-only file or in a replication stream, which has the same format. */
@@ -43,6 +39,14 @@ export interface ScannedAofCommand {
 /** Returns the name of a scanned command in lowercase. */
 export function getCommandName({ argv: [name] }: { argv: readonly Buffer[] }): string {
   return name?.toString("latin1").toLowerCase() ?? "";
+}
+
+/** Returns `select`, `multi`, `exec`, or else an empty string. Decoding each name would slow a scan by a tenth. */
+function findTrackedName(arg: Buffer | undefined): string {
+  const name = arg?.length === 6 ? "select" : arg?.length === 5 ? "multi" : arg?.length === 4 ? "exec" : "";
+  for (let index = 0; index < name.length; index++)
+    if (((arg?.[index] ?? 0) | LOWERCASE_BIT) !== name.charCodeAt(index)) return "";
+  return name;
 }
 
 /** Receives each scanned command, with at most `maxArgBytes` bytes of each argument, or 16 if that is more. */
@@ -225,10 +229,7 @@ export class AofScanner {
   private finishCommand(argv: Buffer[], chunk: Buffer, chunkOffset: number): void {
     const { start, bytesRead: end, lastTime: time } = this;
     this.completeBytes = end;
-    const [first] = argv;
-    const mayBeTracked =
-      first !== undefined && TRACKED_NAME_LENGTHS.get((first[0] ?? 0) | LOWERCASE_BIT) === first.length;
-    const name = mayBeTracked ? getCommandName({ argv }) : "";
+    const name = findTrackedName(argv[0]);
     if (name === "select") this.db = Number(argv[1]);
     if (name === "multi" || !isTransactionOpen(this.part)) this.unitStart = start;
     this.part = getTransactionPart(name, this.part);

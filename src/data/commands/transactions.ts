@@ -22,6 +22,7 @@ export class UnitCollector<Item> {
 
   /** Adds the next command, with null to leave it out of its unit. Returns the unit that it completes, unless that is empty. */
   add(part: TransactionPart, item: Item | null): Item[] | null {
+    if (part === "alone") return item === null ? null : [item];
     if (part === "multi") this.items = [];
     if (item !== null) this.items.push(item);
     const { items } = this;

@@ -6,7 +6,7 @@ import {
 } from "../../redis/command-table.ts";
 import { REPAIR_MARKER } from "../../data/keys/replace-keys.ts";
 import { type WriteKeys, findWriteKeys } from "../../data/commands/command-keys.ts";
-import { UnitCollector } from "../../data/commands/transactions.ts";
+import { UnitCollector, isTransactionBoundary } from "../../data/commands/transactions.ts";
 import { isKeylessCommand } from "../../data/commands/command-kinds.ts";
 
 /** A command in the archive that changes keys, or that the cluster's server does not know. */
@@ -42,8 +42,8 @@ export function createWriteScanner(
     maxArgBytes: Infinity,
     onCommand: (command) => {
       const { argv, part, db, time } = command;
-      const info = findRedisCommandInfo(table, argv);
-      const name = info?.name ?? getCommandName(command);
+      const info = isTransactionBoundary(part) ? null : findRedisCommandInfo(table, argv);
+      const name = info?.name ?? (isTransactionBoundary(part) ? part : getCommandName(command));
       const isMarker = part === "body" && argv[1]?.equals(MARKER_NAME) === true;
       if (part !== "body") marker = null;
       if (isMarker && name === "set") onMarker((marker = String(argv[2])));
@@ -54,7 +54,7 @@ export function createWriteScanner(
       const writes = units.add(part, write);
       if (writes === null) return;
       // A timestamp can fall within a transaction, which has only one time.
-      for (const each of writes) each.time = writes[0]?.time ?? -1;
+      if (part === "exec") for (const each of writes) each.time = writes[0]?.time ?? -1;
       onWrites(writes);
     },
   });
