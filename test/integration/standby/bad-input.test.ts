@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { expect, it } from "vitest";
-import type { ArchiveChain } from "../../../src/data/archive/format/archive-chain.ts";
+import { type ArchiveChain, countSegments } from "../../../src/data/archive/format/archive-chain.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { generateIdentity, identityToRecipient } from "../../support/recovery/age-keys.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
@@ -26,7 +26,7 @@ import { waitFor } from "../../support/wait-timeout.ts";
 async function appendSegment(site: SourceSite, commands: string[][], change = (bytes: Buffer) => bytes) {
   const chain = (await site.listChains()).at(-1) as ArchiveChain;
   const bytes = Buffer.concat(commands.map(encodeRespCommand));
-  const file = `${chain.id}.${900 + chain.segments.length}.aof`;
+  const file = `${chain.id}.${countSegments(chain) + 1}.aof`;
   const { aof, end: start } = chain.segments.at(-1) ?? { aof: "", end: 0 };
   const sha256 = createHash("sha256").update(bytes).digest("hex");
   const times = { firstTime: null, lastTime: null, startsWithTime: false };
