@@ -265,7 +265,7 @@ describe("stored commands", () => {
     const [chain] = (await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx))).own;
     if (chain === undefined) throw new Error("the archive has no chain");
     const content = toAof(SCRIPT);
-    const [file, bytes] = [`${chain.id}.999999.aof`, content.length];
+    const [file, bytes] = [`${chain.id}.000001.aof`, content.length];
     writeFileSync(join(store.location, file), content);
     const sha256 = createHash("sha256").update(content).digest("hex");
     const segment = {
