@@ -111,6 +111,7 @@ export class ArchiveFollower {
     })) {
       yield* batch.read();
       this.position = batch.end;
+      this.path = this.path.slice(this.path.indexOf(batch.end.chain));
     }
   }
 
