@@ -20,6 +20,7 @@ import { listOpenIncidents } from "../../src/cluster/incident.ts";
 import { listSafetyCopies } from "../../src/data/copies/stored-copies.ts";
 import { prepareEncryptedArchive, undoBadWrites } from "../support/undo/undo-scenario.ts";
 import { waitFor } from "../support/wait-timeout.ts";
+import { withBackupLine } from "../support/recovery/backup-yaml.ts";
 
 describe("Docker runtime", () => {
   const dockerEnv = setUpDockerEngine();
@@ -345,7 +346,7 @@ describe("Docker runtime", () => {
   it("undoes writes from an encrypted archive, and takes the undo back", async () => {
     const file = join(cluster.dir, "vedette.yaml");
     const original = readFileSync(file, "utf8");
-    writeFileSync(file, `${original}\n${await prepareEncryptedArchive(cluster.dir)}`);
+    writeFileSync(file, withBackupLine(original, await prepareEncryptedArchive(cluster.dir)));
     onTestFinished(async () => {
       writeFileSync(file, original);
       await runSuccessfully("up", "--yes");
