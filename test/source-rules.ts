@@ -125,7 +125,7 @@ const PURE_FILES = [
   /^src\/data\/(catalog\/backup-(manifest|source)|scratch\/load-settings|store\/encoding\/encoded-name|archive\/format\/(archive-chain|chain-index))\.ts$/,
   /^src\/features\/lost-writes\/(describe-losses|failover-evidence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,
-  /^src\/base\/(age-keys|path-spelling|private-keys|user-text|version)\.ts$/,
+  /^src\/base\/(age-keys|control-characters|durations|path-spelling|private-keys|user-text|version)\.ts$/,
   /^src\/base\/(free-memory|future-timestamp|node-options|paths|remedy(-schema)?|shell-quote|time-window|typo-suggestions|units|untrusted-names)\.ts$/,
   /^src\/runtimes\/(interface\/node-records|hosts\/cluster-state)\.ts$/,
   /^src\/runtimes\/shared\/node-config\/(access-settings|address-rewrite|auth-config|working-config)\.ts$/,

@@ -1,5 +1,4 @@
 import prettyBytes from "pretty-bytes";
-import prettyMs from "pretty-ms";
 
 /** Parsing and formatting of human-readable durations, times and sizes. */
 
@@ -121,12 +120,3 @@ export function formatUtcOffset(minutes: number): string {
 export function formatUtcTime(time: number): string {
   return `${new Date(time).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }
-
-/** Formats a duration given in ms, to the second and with at most two units. */
-export function formatAge(ms: number): string {
-  return prettyMs(Math.max(0, ms), { secondsDecimalDigits: 0, unitCount: 2 });
-}
-
-/** Formats a duration in its largest unit, such as `3 hours`. */
-export const formatRoughDuration = (ms: number): string =>
-  prettyMs(Math.max(1_000, ms), { compact: true, verbose: true });

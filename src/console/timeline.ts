@@ -17,7 +17,7 @@ import { formatDateAndMinute } from "../base/time-format.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
 import type { PageInput, TimeRange } from "./pages/components.ts";
-import { formatRoughDuration } from "../base/units.ts";
+import { formatRoughDuration } from "../base/durations.ts";
 import { listHistoryEntries, renderEventList } from "./pages/events-page.ts";
 
 /** The horizontal resolution of the timeline chart: the number of time steps across its width. */

@@ -2,7 +2,7 @@ import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
 import { canUseColors, createClearScreenSequence, createColors, sanitizeOutput } from "./colors.ts";
 import { alignRight, renderTable } from "./table.ts";
-import { escapeControlChars } from "../base/untrusted-names.ts";
+import { escapeControlChars } from "../base/control-characters.ts";
 
 const { red, green, bold, dim } = createColors(true);
 

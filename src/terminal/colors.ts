@@ -1,4 +1,4 @@
-import { toUnicodeEscape } from "../base/untrusted-names.ts";
+import { toUnicodeEscape } from "../base/control-characters.ts";
 
 let trustMarker: string | null = null;
 

@@ -3,7 +3,7 @@ import { pino } from "pino";
 import { describeError, getErrorCode, toSingleLine, VedetteError } from "../base/errors.ts";
 import type { Reporter } from "../base/reporter.ts";
 import type { Topology } from "../config/topology.ts";
-import { escapeControlChars } from "../base/untrusted-names.ts";
+import { escapeControlChars } from "../base/control-characters.ts";
 
 // The log of the long-running processes. `runtimes/shared/logs/log-lines.ts` parses both formats.
 

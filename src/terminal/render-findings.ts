@@ -2,7 +2,7 @@ import { formatAdvice } from "../base/program-name.ts";
 import type { Finding } from "../cluster/finding.ts";
 import type { Colors } from "./colors.ts";
 import { TERMINAL_WIDTH, wrapText } from "./table.ts";
-import { escapeControlChars } from "../base/untrusted-names.ts";
+import { escapeControlChars } from "../base/control-characters.ts";
 import type { Severity } from "../cluster/finding-codes/finding-definition.ts";
 
 /** The indentation that aligns a finding's continuation lines with its code, for every severity. */

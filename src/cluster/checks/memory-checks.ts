@@ -1,5 +1,6 @@
 import { advise, vedette } from "../../base/remedy.ts";
-import { formatBytes, formatRoughDuration } from "../../base/units.ts";
+import { formatBytes } from "../../base/units.ts";
+import { formatRoughDuration } from "../../base/durations.ts";
 import { getDirectiveValue, isCacheByDesign } from "../../config/topology.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 import { countKeys } from "../failover/data-choice.ts";

@@ -1,4 +1,5 @@
-import { formatBytes, formatRoughDuration } from "../../base/units.ts";
+import { formatBytes } from "../../base/units.ts";
+import { formatRoughDuration } from "../../base/durations.ts";
 import type { KeyCensusSummary, KeyGroup, MemoryOverhead } from "../key-groups/key-census.ts";
 import { findLargestKeyFamily } from "../key-groups/key-families.ts";
 import { describeMemoryHolders, type HeldPart } from "./memory-holders.ts";

@@ -15,7 +15,7 @@ import {
   type BadgeTone,
   type PageInput,
 } from "./components.ts";
-import { formatRoughDuration } from "../../base/units.ts";
+import { formatRoughDuration } from "../../base/durations.ts";
 
 const SEVERITY_TONES: Partial<Record<string, BadgeTone>> = { critical: "bad", warning: "warn" };
 

@@ -1,7 +1,7 @@
 import type { SafetyCopyLabel } from "../../cluster/recovery/safety-copy.ts";
 import { parseAofManifest } from "../../redis/aof-manifest.ts";
 import type { DataFile } from "../../runtimes/interface/node-data.ts";
-import { escapeControlChars } from "../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../base/control-characters.ts";
 
 /** What the names of a safety copy's files, its manifest and its label say about it. Only a load finds other damage. */
 export interface CopyContents {

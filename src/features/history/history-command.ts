@@ -10,7 +10,7 @@ import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { renderTable, wrapText, TERMINAL_WIDTH } from "../../terminal/table.ts";
 import { formatPreciseTimestamp } from "../../terminal/text-format.ts";
-import { escapeControlChars } from "../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../base/control-characters.ts";
 import { getAvailabilityPeriods, type AvailabilityPeriods } from "./availability-periods.ts";
 import { formatEventJson, type ClusterEvent } from "./cluster-event.ts";
 import { ClusterEventStream } from "./event-stream.ts";

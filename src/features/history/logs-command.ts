@@ -5,7 +5,7 @@ import type { Invocation } from "../../terminal/command.ts";
 import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { formatPreciseTimestamp, createNodeNameFormatter } from "../../terminal/text-format.ts";
-import { escapeControlChars } from "../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../base/control-characters.ts";
 import { formatLogLineJson, selectLogs, followLogs, tailMergedLogs, openLogs } from "./cluster-logs.ts";
 import { LogHostMonitor } from "./unreachable-host-logs.ts";
 

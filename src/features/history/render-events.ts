@@ -6,7 +6,7 @@ import type { HistoryEvent } from "../../state/history-file.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { formatPreciseTimestamp, createNodeNameFormatter } from "../../terminal/text-format.ts";
-import { escapeControlChars } from "../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../base/control-characters.ts";
 
 /** Returns a function that formats a cluster event as one line: its time, source and description. */
 export function createEventFormatter(

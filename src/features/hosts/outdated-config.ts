@@ -7,7 +7,7 @@ import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { getCurrentUser } from "../../terminal/current-user.ts";
 import { confirmAction } from "../../terminal/io.ts";
-import { escapeControlChars } from "../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../base/control-characters.ts";
 import {
   createNextRevision,
   findDeployedRevision,

@@ -6,7 +6,7 @@ import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
-import { formatAge } from "../../base/units.ts";
+import { formatAge } from "../../base/durations.ts";
 import { toAlertDeliveriesJson, type AlertChannelDelivery } from "./alert-deliveries.ts";
 import { toAlertsJson, fetchClusterAlerts, type ActiveAlert } from "./prometheus-api.ts";
 import { sendTestAlert } from "./send-test-alert.ts";

@@ -8,7 +8,7 @@ import {
   splitMemory,
 } from "../../cluster/resources/memory-usage.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { formatRoughDuration } from "../../base/units.ts";
+import { formatRoughDuration } from "../../base/durations.ts";
 
 export type CreateGauge = <L extends string>(
   name: string,

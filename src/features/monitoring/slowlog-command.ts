@@ -9,7 +9,7 @@ import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
 import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openReadOnlyContext } from "../../terminal/open-context.ts";
 import { formatPreciseTimestamp, createNodeNameFormatter } from "../../terminal/text-format.ts";
-import { escapeControlChars } from "../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../base/control-characters.ts";
 import { formatSlowlogEventJson, watchSlowCommands, type SlowlogEvent } from "./slow-watch.ts";
 
 /** Implements `vedette slowlog`: streams slow log entries and latency events until Ctrl-C. */

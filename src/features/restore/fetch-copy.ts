@@ -6,7 +6,7 @@ import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { pluralize } from "../../base/units.ts";
 import type { Context } from "../../engine/context.ts";
 import type { DataFile } from "../../runtimes/interface/node-data.ts";
-import { escapeControlChars } from "../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../base/control-characters.ts";
 import { ChecksumStream, pipeWithCleanup } from "../../data/store/encoding/checksum-stream.ts";
 import { assertLocalFreeSpace } from "../../data/store/free-space.ts";
 import type { RestoreSourceRequest } from "./restore-source.ts";

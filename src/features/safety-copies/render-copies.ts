@@ -1,10 +1,11 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { formatBytes, formatUtcTime, pluralize, formatAge } from "../../base/units.ts";
+import { formatBytes, formatUtcTime, pluralize } from "../../base/units.ts";
+import { formatAge } from "../../base/durations.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { alignRight, renderTable } from "../../terminal/table.ts";
 import { formatTotalKeys } from "../../terminal/text-format.ts";
-import { escapeControlChars } from "../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../base/control-characters.ts";
 import type { SafetyCopyCatalog } from "../../data/copies/copy-catalog.ts";
 import { getCopyState, type VerifiedCopy } from "../../data/copies/copy-state.ts";
 

@@ -24,7 +24,8 @@ import {
   selectRestoreCandidates,
   type BackupOwnerIdentity,
 } from "../../catalog/backup-ownership.ts";
-import { formatAge, DAY_MS } from "../../../base/units.ts";
+import { DAY_MS } from "../../../base/units.ts";
+import { formatAge } from "../../../base/durations.ts";
 import { DamagedBackupError } from "../../store/checked-download.ts";
 import { formatTimestampedId } from "../../catalog/backup-manifest.ts";
 import { tryIncludeHiddenBackups } from "../../store/backup-store.ts";

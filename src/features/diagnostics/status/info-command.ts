@@ -6,7 +6,7 @@ import type { Invocation } from "../../../terminal/command.ts";
 import { warnAboutForeignNodes } from "../../../terminal/foreign-node-warning.ts";
 import { printJson } from "../../../terminal/io.ts";
 import { openContext, withRunningAddresses } from "../../../terminal/open-context.ts";
-import { escapeControlChars } from "../../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../../base/control-characters.ts";
 import { toNodeInfoReplyJson, fetchNodeInfoReply, type NodeInfoReply } from "./node-info.ts";
 
 /** Implements `vedette info`: prints the INFO reply of one or all nodes. Returns 1 if no node replies. */

@@ -5,7 +5,8 @@ import {
   areEndpointsAvailable,
   listEndpointProblems,
 } from "../../../cluster/availability/endpoint-availability.ts";
-import { formatBytes, formatAge } from "../../../base/units.ts";
+import { formatBytes } from "../../../base/units.ts";
+import { formatAge } from "../../../base/durations.ts";
 import { isQuorumUnknown } from "../../../cluster/resources/client-limits.ts";
 import { formatList, formatNodeOrAddress, describeUnknownAddress } from "../../../cluster/cluster-view.ts";
 import { isExternalMaster } from "../../../cluster/status/external-master.ts";

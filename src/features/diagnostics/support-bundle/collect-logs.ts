@@ -1,6 +1,7 @@
 import { open, stat } from "node:fs/promises";
 import { getErrorCode } from "../../../base/errors.ts";
-import { toNamePattern, toUnicodeEscape } from "../../../base/untrusted-names.ts";
+import { toNamePattern } from "../../../base/untrusted-names.ts";
+import { toUnicodeEscape } from "../../../base/control-characters.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
 import { inferTimeZoneShiftMs } from "../../history/cluster-logs.ts";
 import type { Context } from "../../../engine/context.ts";

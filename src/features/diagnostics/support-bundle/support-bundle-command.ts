@@ -9,7 +9,7 @@ import type { Invocation } from "../../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../../terminal/open-context.ts";
 import { loadTopologyWithRuntime } from "../../../terminal/open-runtime.ts";
-import { escapeControlChars } from "../../../base/untrusted-names.ts";
+import { escapeControlChars } from "../../../base/control-characters.ts";
 import type { MissingSupportBundleFile } from "./bundle-file.ts";
 import { parseTimeArgument } from "../../../terminal/time-options.ts";
 import { BUNDLE_PRIVACY_WARNINGS } from "./bundle-manifest.ts";

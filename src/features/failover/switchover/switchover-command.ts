@@ -1,7 +1,8 @@
 import { UsageError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import { formatDuration, formatZonedTime, formatAge } from "../../../base/units.ts";
+import { formatDuration, formatZonedTime } from "../../../base/units.ts";
+import { formatAge } from "../../../base/durations.ts";
 import type { SwitchoverSchedule } from "../../../cluster/status/maintenance-status.ts";
 import {
   formatSwitchoverSchedule,

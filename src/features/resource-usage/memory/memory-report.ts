@@ -1,5 +1,6 @@
 import { advise, setting, toSuggestedAction, vedette, type SuggestedAction } from "../../../base/remedy.ts";
-import { formatBytes, HOUR_MS, formatRoughDuration } from "../../../base/units.ts";
+import { formatBytes, HOUR_MS } from "../../../base/units.ts";
+import { formatRoughDuration } from "../../../base/durations.ts";
 import { adaptRemedy } from "../../../cluster/advice/adapt-remedy.ts";
 import type {
   KeyCensusSummary,
