@@ -38,6 +38,7 @@ import { verifySafetyCopy } from "./verify-copy.ts";
 import { pinIncidentBackups } from "../backup/retention/key-drop-pinning.ts";
 import { verifyBackups } from "../backup/verify-backups.ts";
 import type { BackupCatalogJson } from "./list-command.ts";
+import { refuseEmptyVerificationOnStandby } from "./standby-refusal.ts";
 
 /**
  * Implements `vedette backup verify`. Returns 1 if any backup or safety copy fails verification or is unreadable, and with `--all`
@@ -86,6 +87,9 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
       : { depth: "content", signal },
   );
   const unreadable = catalog === null ? [] : [...catalog.unreadable, ...chains.unreadable];
+  const isEmpty =
+    verified.length + copies.length + unreadable.length + check.chains.length + check.damage.length === 0;
+  if (isEmpty && owner.source === undefined) await refuseEmptyVerificationOnStandby(ctx);
   const isArchiveOk = catalog === null || check.damage.length + check.unchecked.length === 0;
   const hasBackupTable = copies.length === 0 || verified.length + unreadable.length > 0;
   const tables = [

@@ -7,6 +7,7 @@ import {
   SourceSite,
   waitForSameData,
 } from "../../support/recovery/two-sites.ts";
+import { runVedetteAsync } from "../../support/cli.ts";
 
 // The `standby` area has the failures, the interruptions and the move back.
 
@@ -17,6 +18,10 @@ it("follows another cluster's archive, and accepts writes with all of its data a
   await callMaster(site.cluster, "HSET", "before", "field", "1");
   const standby = await site.startStandby(SMALL_SITE);
   await waitForSameData(site.cluster, standby);
+  const { code, err } = await runVedetteAsync(standby.dir, "backup", "verify", "--all");
+  const advice = /vedette (backup verify --all --from-cluster [\w-]+)/.exec(err)?.[1] ?? "";
+  expect([code, advice], err).toEqual([1, expect.stringContaining(site.cluster.topology.name)]);
+  expect(await runAt(standby, ...advice.split(" "))).toContain("every file matches its checksum");
   await callMaster(site.cluster, "INCR", "last");
   const expected = await readDigest(site.cluster, await site.cluster.getMaster());
   await runAt(site.cluster, "down");

@@ -112,7 +112,7 @@ export class ArchiveReader {
     const position = convertPosition({ chain, bytes }, index);
     if (position !== null) return yield* this.read(request, { from: position, through: later, until });
     await this.assertReaches(request, index, Infinity);
-    // The newest chain may not have caught up with the one that it replaces.
+    // The last chain may not have stored all the commands that were read from the previous one yet. A later read continues there.
     if (later.length > 0)
       throw new DamagedBackupError(`${request.action}: ${next.id} does not continue ${chain.id}`);
   }
